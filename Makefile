@@ -45,7 +45,7 @@ docs: check-docs ## Build the documentation site, with API references and the pl
 	@echo "To view it, run this and open http://127.0.0.1:8000/"
 	@echo "  $(PYTHON) -m http.server --bind 127.0.0.1 --directory $(TARGET)/site"
 
-test: ## Test Rust, C, Python and JavaScript, with Redis and PostgreSQL
+test: ## Test the core, C, Python, JavaScript and the Redis store
 	@$(RUN) test
 
 test-all: ## Run every test
@@ -87,27 +87,36 @@ release-check: ## Build and pack the release artifacts, and test them. Publishes
 
 ##@ Parts of `make test`
 
-test-rust: ## The Rust crates
-test-rust-docs: ## The Rust examples in doc comments and in the manual
+test-core: ## The core crate, with an eighth of the seeds of its random tests
 test-redis: ## The Redis store, against servers that the tests start
-test-postgres: ## The PostgreSQL store: its tables, and a part of the conformance suite
-test-c: ## C and C++ programs, and the header as FFI tools parse it
-test-c-host: ## The C library with every store, in programs that daemonize, block signals or cancel threads
-test-c-install: ## The installed C library, found by pkg-config and CMake
+test-c: ## C and C++ programs, with the shared library
 test-python: ## The Python wheel
-test-python-web: ## The Python middleware, in real servers
 test-javascript: ## The npm package in Node.js, as a native addon and as WebAssembly
-test-javascript-stores: ## The npm package with the Redis, PostgreSQL and cluster stores
-test-javascript-folder: ## The npm package with the file store
-test-javascript-pages: ## The JavaScript examples in the manual
-test-web: ## The same fixed and generated requests against the Rust, Python and JavaScript middleware
-test-command: ## The CLI's released flags, and the console examples in the manual
-test-model: ## The Python reference model that generates the test vectors
-test-scripts: ## The scripts that run these tests
 
 ##@ What `make test-all` adds
 
 test-rest: ## All of these
+test-rust: ## `cargo test` with all seeds: every crate, and the Rust examples in the manual
+test-rust-slow: ## The Rust tests that are marked as slow
+test-redis-others: ## The other Rust tests that need Redis, such as the CLI's
+test-valkey: ## The Redis store with Valkey
+test-redis-proxy: ## The Redis store behind twemproxy
+test-postgres: ## The PostgreSQL store, also behind PgBouncer
+test-c-static: ## The C and C++ programs, with the static library
+test-c-header: ## The C header: in released programs, in the manual, and as FFI tools parse it
+test-c-host: ## The C library with every store, in programs that daemonize, block signals or cancel threads
+test-c-install: ## The installed C library, found by pkg-config and CMake
+test-python-web: ## The Python middleware, in real servers
+test-python-slow: ## The Python tests that are marked as slow: gunicorn, and installing for each Python version
+test-python-postgres: ## The wheel with PostgreSQL: TLS and failures
+test-python-types: ## The type stubs, and programs written for released versions
+test-javascript-slow: ## The npm package: memory leaks, released programs, and the HTTP vectors in each framework
+test-javascript-stores: ## The npm package with the Redis, PostgreSQL and cluster stores
+test-javascript-package: ## The npm package as installed and bundled, its CLI, and the examples in the manual
+test-web: ## The same fixed and generated requests against the Rust, Python and JavaScript middleware
+test-command: ## The CLI's released flags, and the console examples in the manual
+test-model: ## The Python reference model that generates the test vectors
+test-scripts: ## The scripts that run these tests
 test-go: ## The Go module
 test-java: ## The Java library
 test-web-languages: ## The same requests against the Go and Java middleware
@@ -115,20 +124,12 @@ test-ruby: ## Ruby over the C library
 test-php: ## PHP over the C library
 test-luajit: ## LuaJIT and nginx over the C library
 test-languages-page: ## The Ruby, PHP and LuaJIT examples in the manual
-test-python-types: ## The type stubs, and programs written for released versions
-test-python-deployed: ## The wheel under gunicorn, and installed for each Python version
-test-javascript-package: ## The npm package as installed, bundled and built from source
 test-runtimes: ## The npm package in Bun, Deno, workerd, Next, SvelteKit, Nitro and Chromium
 test-wasi: ## The CLI compiled to WebAssembly
 test-c-memory: ## The C programs with clang, sanitizers and valgrind
 test-no-std: ## The core crate without the standard library
 test-loom: ## Every interleaving of two threads in the key table, with loom
-test-redis-long: ## The tests of the Redis store that take more than ten seconds each
-test-valkey: ## The Redis store with Valkey
-test-redis-proxy: ## The Redis store behind twemproxy
-test-postgres-all: ## The PostgreSQL store: the whole conformance suite, PgBouncer, TLS and failures
-test-searches: ## All seeds of the random scenarios and simulations. `make test` runs an eighth
-test-cluster: ## The cluster store, with killed, paused and partitioned processes
+test-cluster: ## The cluster example: a rolling restart of real servers
 test-deploys: ## The stores while their clocks jump, and the runbook
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
 

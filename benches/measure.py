@@ -95,7 +95,7 @@ PARTS = {
     ),
     "redis": Part([f'{STORES} redis-server "$REDIS_SOCKET_URL"'], "build-npm", "Redis ioredis"),
     "postgres": Part([f'{STORES} postgres "$POSTGRES_URL"'], "build-npm", "PostgreSQL pg"),
-    "edge": Part(["cd node/test; node bench-size.mjs"], "build-npm", "esbuild miniflare"),
+    "edge": Part(["cd node/test/runtimes; node bench-size.mjs"], "build-npm build-runtimes", "esbuild miniflare"),
 }
 
 

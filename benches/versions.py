@@ -28,8 +28,9 @@ def version(name: str) -> str:
     for file, between in PINS.items():
         if found := re.search(rf'[\s"]{re.escape(name + between)}([\d.]+)', (ROOT / file).read_text()):
             return found[1]
-    if (manifest := ROOT / "node/test/node_modules" / name / "package.json").exists():
-        return str(json.loads(manifest.read_text())["version"])
+    for directory in ("node/test", "node/test/runtimes"):
+        if (manifest := ROOT / directory / "node_modules" / name / "package.json").exists():
+            return str(json.loads(manifest.read_text())["version"])
     raise ValueError(f"the version of {name} is not known")
 
 

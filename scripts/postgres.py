@@ -30,7 +30,7 @@ def program(name: str) -> str:
     """Debian keeps the servers off the PATH."""
     versions = sorted(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: -float(path.parent.name))
     found = shutil.which(name, path=os.pathsep.join([*map(str, versions), os.environ["PATH"], "/usr/sbin"]))
-    return found or sys.exit(f"{name} is missing: run make tools FOR=test-postgres-all")
+    return found or sys.exit(f"{name} is missing: run make tools FOR=test-postgres")
 
 
 def free_port() -> int:

@@ -176,7 +176,9 @@ def main(arguments: list[str]) -> int:
     # A shell starts background jobs with SIGINT ignored. With a handler here, the steps get the usual behaviour.
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda number, _: sys.exit(128 + number))
-    run = Run(steps.STEPS, tools.TARGET / "logs", max(1, int(os.environ.get("JOBS") or min(os.cpu_count() or 2, 4))))
+    # One more than the CPUs, because many tests wait for a server or a timer.
+    jobs = int(os.environ.get("JOBS") or min(os.cpu_count() or 2, 4) + 1)
+    run = Run(steps.STEPS, tools.TARGET / "logs", max(1, jobs))
     if "--tools" in arguments:
         tools.install(run.tools_of(names), is_asked_for=True)
         sys.exit("\n".join(f"missing: {line}" for line in tools.advice(run.tools_of(names))) or 0)

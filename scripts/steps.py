@@ -4,7 +4,6 @@ Only builds make the product. The tests of all languages use the files of `build
 """
 
 import os
-import re
 import runpy
 import sys
 from dataclasses import dataclass
@@ -39,16 +38,14 @@ class Step:
 
 def environment() -> dict[str, str]:
     """Returns the variables of every step."""
-    # python/pyproject.toml gives these flags to the wheels that users get.
-    flags = [f"--cfg {name}" for name in re.findall(r"'--cfg', '(\w+)'", (ROOT / "python/pyproject.toml").read_text())]
+    one_build = {"PYO3_NO_PYTHON": "1", "PYO3_BUILD_EXTENSION_MODULE": "1"}
     if sys.platform == "darwin":
-        flags.append("-C link-arg=-Wl,-undefined,dynamic_lookup")
-    one_build = {"CARGO_BUILD_RUSTFLAGS": " ".join(flags), "PYO3_NO_PYTHON": "1", "PYO3_BUILD_EXTENSION_MODULE": "1"}
+        one_build["CARGO_BUILD_RUSTFLAGS"] = "-C link-arg=-Wl,-undefined,dynamic_lookup"
     outer = {name: value for name, value in tools.environment().items() if not name.startswith(("MAKE", "MFLAGS"))}
     # Container images often set this. Each of the tests' many processes would then compile its frameworks again.
     outer.pop("PYTHONDONTWRITEBYTECODE", None)
     return {
-        "CARGO_INCREMENTAL": "0",
+        **({"CARGO_INCREMENTAL": "0"} if IS_RELEASE or os.environ.get("CI") else {}),
         **({} if IS_RELEASE else one_build),
         **outer,
         "CARGO_TARGET_DIR": str(TARGET),
@@ -76,10 +73,11 @@ def on_platform(system: str, needs: str, after: str = "") -> Step:
 
 def venv(name: str, requirements: str) -> str:
     folder = f'"$CARGO_TARGET_DIR/python/{name}"'
-    return f"""if ! cmp -s {requirements} {folder}/ready; then
-        "$PYTHON" -m venv {folder}
+    mark = f"{folder}/{os.path.basename(requirements)}"
+    return f"""if ! cmp -s {requirements} {mark}; then
+        [ -x {folder}/bin/pip ] || "$PYTHON" -m venv {folder}
         {folder}/bin/python -m pip install --quiet --no-compile --requirement {requirements}
-        cp {requirements} {folder}/ready
+        cp {requirements} {mark}
     fi\n"""
 
 
@@ -94,19 +92,22 @@ def unittest(folder: str, pattern: str = "test*.py", python: str = "$PYTHON") ->
 
 
 def pytest(arguments: str) -> str:
-    return (
-        f'cd python; "$BIN/pytest" -p no:cacheprovider -q -rfEs --durations 8 --timeout $TEST_LIMIT_S {arguments} $ARGS'
-    )
+    return f'cd python; "$BIN/pytest" -p no:cacheprovider -q --durations 8 --timeout $TEST_LIMIT_S {arguments} $ARGS'
 
 
 # With this variable Node.js takes three times as long to start, and the tests connect only to their own servers.
 NO_EXTRA_CAS = "unset NODE_EXTRA_CA_CERTS\n"
 
 
-def node_test(names: set[str]) -> str:
-    files = " ".join(f"{name}.test.mjs" for name in sorted(names))
-    options = "--test-concurrency=1 --test-reporter=spec --test-timeout=${TEST_LIMIT_S}000"
-    return f"{NO_EXTRA_CAS}cd node/test; node --test {options} ${{ARGS:-{files}}}"
+def node_test(path: str) -> str:
+    return f"node node/test/run.mjs ${{ARGS:-{path}}}"
+
+
+def ignored(*reasons: str, programs: str = "--tests", options: str = "") -> str:
+    """Runs the Rust tests that are ignored for one of these reasons."""
+    selected = " ".join(f'--reason "{reason}"' for reason in reasons)
+    built = f"cargo test {TESTED} {programs} --no-run --message-format json-render-diagnostics"
+    return f'{built} | "$PYTHON" scripts/ignored_tests.py {selected} {options}\n'
 
 
 def scripting(language: str, command: str, ending: str) -> Step:
@@ -115,34 +116,17 @@ def scripting(language: str, command: str, ending: str) -> Step:
 
 
 ALL = "--locked --workspace --all-features"
+# Steps select programs, not packages: with --package, cargo would choose other features, and build much again.
+TESTED = f"{ALL} --exclude ratelimit-bench"
 NO_STD = "--locked --package ratelimit-core --no-default-features"
-RUST = '"$PYTHON" scripts/rust_tests.py'
 OTHER_SYSTEMS = '"$PYTHON" tests/platforms/run.py'
 XTASK = '"$RATELIMIT_BUILT/xtask"'
+BIOME = "npm exec --yes -- @biomejs/biome@2.6.8"
 RUFF = '"$BIN/ruff" --quiet --config pyproject.toml'
 PYTHON_SOURCES = " ".join([".", *sorted({f"../examples/{file.parent.name}" for file in ROOT.glob("examples/*/*.py")})])
-LAST_RELEASE = "1cc5ec6"
+LAST_RELEASE = "c492817"
 WHEELS = '"$CARGO_TARGET_DIR/python/wheel"'
 INSTALL_WHEEL = f'"$BIN/python" -m pip install --quiet --force-reinstall --no-deps {WHEELS}/*.whl'
-
-# Rust's test programs that start Redis, and words in the names of tests that need other servers.
-WITH_REDIS = "ratelimit-redis/redis ratelimit-testkit/stores ratelimit-cli/doctor"
-OTHER_SERVERS = ["valkey", "behind_a_proxy", "::postgres", "::pgbouncer"]
-POSTGRES = "ratelimit-postgres/postgres"
-# The tests of the conformance suite that `make test` runs with PostgreSQL.
-SHORT_POSTGRES = ["every_world_holds::postgres", "a_burst_does_not_turn_the_limit_off::postgres"]
-LONG_CLUSTER_RUNS = "ratelimit-cluster/cluster"
-# The programs and tests of which `make test` runs a sample of the seeds.
-SEARCHES = "ratelimit-core/worlds ratelimit-core/simulation ratelimit-cluster/ratelimit_cluster"
-SEARCH_TESTS = "random_worlds the_invariants_hold tests::simulation"
-# These take more than ten seconds each.
-LONG_WITH_REDIS = [
-    *(f"{test}::{store}" for test in ("a_64th_too_long", "remaining_in_no_view") for store in ("redis", "cluster")),
-    "sparse_calls_to_a_slow_server",
-    "an_idle_client_learns",
-]
-# These files start gunicorn or install into new environments.
-PYTHON_DEPLOYED = ["tests/test_gunicorn.py", "tests/test_worker_metrics.py", "tests/test_installation.py"]
 
 WEB_TABLE = '"$PYTHON" tests/web/run.py'
 OVER_C = ["go", "tomcat"]
@@ -150,24 +134,21 @@ FRAMEWORKS = " ".join(
     name for name in runpy.run_path(f"{ROOT}/tests/web/frameworks.py")["FRAMEWORKS"] if name not in OVER_C
 )
 
-# A new file in node/test runs without being named here.
-JS = {file.name.removesuffix(".test.mjs"): file.read_text() for file in ROOT.glob("node/test/*.test.mjs")}
-OTHER_RUNTIME = re.compile('"miniflare"|"playwright-core"|"./workerd.mjs"')
-JS_RUNTIMES = {name for name, text in JS.items() if OTHER_RUNTIME.search(text)} | {"web-next", "frameworks"}
-JS_PACKAGING = {"build", "metrics-clients", "package", "tools"}
-JS_STORES = {name for name, text in JS.items() if '"./redis.mjs"' in text} - JS_RUNTIMES - JS_PACKAGING - {"pages"}
-JS_FOLDER = {name for name in JS if name.startswith("folder")} - JS_STORES
-
 BUILDS = {
+    # With an example, cargo chooses the features of the tests, which can then reuse this build.
     "build-native": build(
-        f"""cargo build {ALL} --lib --tests --examples --bin ratelimit --bin cluster-model --bin example-cluster \
-            --message-format json-render-diagnostics >"$CARGO_TARGET_DIR/built.json" """,
+        f"""cargo build {TESTED} --exclude ratelimit-tower --exclude ratelimit-docs --exclude cluster-model \
+            --lib --bin ratelimit --example login""",
         needs="cargo cc",
     ),
-    "build-c": Step('make install PREFIX="$RATELIMIT_PREFIX" DESTDIR=', "build-native", is_build=True),
-    "build-venv": build(
-        venv("venv", "python/requirements.txt") + venv("older", "python/tests/older/requirements.txt"), needs="venv"
+    "build-rust-tests": build(f"cargo build {TESTED} --tests", "build-native"),
+    "build-examples": build(
+        f"cargo build {TESTED} --examples --bin cluster-model --bin example-cluster", "build-native"
     ),
+    "build-c": Step('make install PREFIX="$RATELIMIT_PREFIX" DESTDIR=', "build-native", is_build=True),
+    "build-venv": build(venv("venv", "python/requirements.txt"), needs="venv"),
+    "build-linters": build(venv("venv", "python/requirements-lint.txt"), "build-venv"),
+    "build-older": build(venv("older", "python/tests/older/requirements.txt"), needs="venv"),
     "build-wheel": build(f'"$BIN/python" scripts/pack_wheel.py {WHEELS}; {INSTALL_WHEEL}', "build-native build-venv"),
     # The last release, from the history of this checkout.
     "build-last-release": build(
@@ -184,6 +165,9 @@ BUILDS = {
     "build-wasi": build(f"{NPM_BUILD} wasi", needs="cargo cc node wasi"),
     "build-node-modules": build(npm_ci("--include=dev", "for-tests"), needs="node"),
     "build-npm": build(f"{NPM_BUILD} tests", "build-native build-wasm build-node-modules"),
+    "build-npm-archives": build(f"{NPM_BUILD} test-archives", "build-npm"),
+    "build-packaging": build(npm_ci("--include=dev", "for-tests", directory="node/test/packaging"), needs="node"),
+    "build-runtimes": build(npm_ci("--include=dev", "for-tests", directory="node/test/runtimes"), needs="node"),
     # The addon as it is published. With glibc, Zig links it against an old version.
     "build-addon": build(
         venv("zig", "node/build/requirements.txt")
@@ -217,68 +201,41 @@ if IS_RELEASE:
 
 # In each group the longest steps come first.
 TEST = {
-    "test-rust": Step(
-        f"RATELIMIT_SAMPLE=yes {RUST} --except {WITH_REDIS} {POSTGRES} {LONG_CLUSTER_RUNS} -- $ARGS", "build-native"
-    ),
-    "test-javascript": Step(
-        node_test(JS.keys() - JS_RUNTIMES - JS_PACKAGING - JS_STORES - JS_FOLDER - {"pages"}), "build-npm"
-    ),
-    "test-python": Step(
-        pytest(f"--ignore tests/web --ignore {' --ignore '.join(PYTHON_DEPLOYED)} -m 'not postgres'"),
-        "build-wheel",
-        wants="redis-server openssl",
-    ),
-    "test-python-web": Step(pytest("tests/web -m 'not postgres'"), "build-wheel", wants="redis-server"),
+    "test-python": Step(pytest("--ignore tests/web"), "build-wheel", wants="redis-server openssl"),
+    "test-javascript": Step(node_test("."), "build-npm"),
     "test-redis": Step(
-        f"{RUST} {WITH_REDIS} -- --skip {' --skip '.join(OTHER_SERVERS + LONG_WITH_REDIS)} $ARGS",
-        "build-native",
-        "redis-server openssl",
+        ignored("needs redis", programs="--test redis --test stores"), "build-native", "redis-server openssl"
     ),
-    "test-postgres": Step(
-        f"{RUST} {POSTGRES} -- $ARGS\n{RUST} {WITH_REDIS} -- {' '.join(SHORT_POSTGRES)}", "build-native", "postgresql"
+    "test-core": Step(
+        f"cargo test {TESTED} --no-fail-fast --test api --test allocation --test simulation -- $ARGS", "build-native"
     ),
-    "test-rust-docs": Step(f"cargo test {ALL} --doc --no-fail-fast", "build-native"),
-    "test-javascript-stores": Step(node_test(JS_STORES), "build-npm", "redis-server postgresql openssl"),
-    "test-javascript-folder": Step(node_test(JS_FOLDER), "build-npm", linux_only=True),
-    "test-javascript-pages": Step(node_test({"pages"}), "build-npm", "redis-server", linux_only=True),
-    "test-web": Step(
-        NO_EXTRA_CAS + unittest("tests/web") + f"{WEB_TABLE} ${{ARGS:-{FRAMEWORKS}}}", "build-wheel build-npm"
-    ),
-    "test-c": over_c(
-        '"$PYTHON" tests/c/run.py $ARGS\n'
-        + unittest("tests/released", "test_c.py")
-        + unittest("tests/docs", "test_c.py")
-        + unittest("tests/ffi", python="$BIN/python"),
-        "cc",
-        "build-venv",
-        linux_only=False,
-    ),
-    "test-c-host": over_c('"$PYTHON" tests/c/host/run.py $ARGS', "cc redis-server postgresql"),
-    "test-c-install": over_c(unittest("tests/c"), "pkg-config cmake", linux_only=False),
-    "test-command": Step(
-        unittest("tests/released", "test_command.py")
-        + unittest("tests/docs", "test_console.py")
-        + unittest("tests/docs", "test_demo.py"),
-        "build-native",
-    ),
-    "test-model": Step(unittest("tests/reference")),
-    "test-scripts": Step(unittest("scripts") + unittest("benches")),
+    "test-c": over_c('"$PYTHON" tests/c/run.py $ARGS', "cc", linux_only=False),
 }
 
 REST = {
-    "test-runtimes": Step(node_test(JS_RUNTIMES), "build-npm build-wheel", "redis-server", wants="chromium"),
-    "test-postgres-all": Step(
-        f"{RUST} {WITH_REDIS} -- ::postgres ::pgbouncer --skip {' --skip '.join(SHORT_POSTGRES)}\n"
-        + pytest("-m postgres"),
-        "build-wheel",
-        "postgresql pgbouncer redis-server openssl",
+    "test-rust": Step(f"RATELIMIT_ALL_SEEDS=yes cargo test {TESTED} --no-fail-fast -- $ARGS", "build-rust-tests"),
+    "test-runtimes": Step(
+        node_test("runtimes"), "build-npm-archives build-runtimes build-wheel", "redis-server", wants="chromium"
     ),
     "test-c-memory": over_c('"$PYTHON" tests/c/run.py --memory $ARGS', "clang valgrind"),
-    "test-searches": Step(f"{RUST} {SEARCHES} -- {SEARCH_TESTS}", "build-native"),
-    "test-javascript-package": Step(node_test(JS_PACKAGING), "build-npm", "redis-server"),
-    "test-redis-long": Step(f"{RUST} {WITH_REDIS} -- {' '.join(LONG_WITH_REDIS)}", "build-native", "redis-server"),
-    "test-python-deployed": Step(
-        pytest(f"{' '.join(PYTHON_DEPLOYED)} -m 'not postgres'"), "build-wheel", wants="redis-server"
+    "test-postgres": Step(
+        ignored("needs postgres", "needs pgbouncer"), "build-rust-tests", "postgresql pgbouncer redis-server"
+    ),
+    "test-rust-slow": Step(ignored("slow", "slow, needs redis"), "build-rust-tests", "redis-server"),
+    "test-redis-others": Step(
+        ignored("needs redis", options="--exclude redis stores"), "build-rust-tests", "redis-server openssl"
+    ),
+    "test-javascript-package": Step(
+        node_test("packaging"), "build-npm-archives build-packaging", "redis-server openssl"
+    ),
+    "test-javascript-stores": Step(node_test("stores"), "build-npm", "redis-server postgresql"),
+    "test-javascript-slow": Step(node_test("slow"), "build-npm"),
+    "test-python-web": Step(pytest("tests/web"), "build-wheel", wants="redis-server"),
+    "test-python-slow": Step(pytest("-m 'slow and not postgres'"), "build-wheel build-older", wants="redis-server"),
+    "test-python-postgres": Step(pytest("-m postgres"), "build-wheel", "postgresql pgbouncer redis-server openssl"),
+    "test-web": Step(
+        NO_EXTRA_CAS + unittest("tests/web") + f"{WEB_TABLE} ${{ARGS:-{FRAMEWORKS}}}",
+        "build-wheel build-npm build-examples",
     ),
     "test-python-types": Step(
         """cd python/tests
@@ -286,23 +243,25 @@ REST = {
         cd ../../tests/released/python; export MYPYPATH=../../../scripts
         "$BIN/mypy" --strict --config-file= --cache-dir "$CARGO_TARGET_DIR/python/mypy-released" *.py ../../soak/*.py
         for program in *.py; do "$BIN/python" $program; done""",
-        "build-wheel",
+        "build-wheel build-linters",
     ),
-    "test-cluster": Step(f'{RUST} {LONG_CLUSTER_RUNS} -- $ARGS; "$RATELIMIT_BUILT/example-cluster"', "build-native"),
+    "test-cluster": Step('"$RATELIMIT_BUILT/example-cluster"', "build-examples"),
     "test-deploys": Step(
         unittest("tests/deploys", python="$BIN/python"),
         "build-wheel",
         "redis-server postgresql faketime",
         linux_only=True,
     ),
-    "test-cluster-model": Step('"$RATELIMIT_BUILT/cluster-model" all', "build-native"),
-    "test-wasi": Step(f"export COMMAND_BUILD=wasm; {node_test({'command'})}", "build-npm build-wasi"),
+    "test-cluster-model": Step('"$RATELIMIT_BUILT/cluster-model" all', "build-examples"),
+    "test-wasi": Step(
+        f"export COMMAND_BUILD=wasm; {node_test('packaging/command.test.mjs')}", "build-npm-archives build-wasi"
+    ),
     "test-loom": Step(
         'RUSTFLAGS="--cfg loom" cargo test --locked --profile loom --package ratelimit-loom --lib', needs="cargo cc"
     ),
     # The tests' own dependencies bring std. The witness proves that core does not, so it gets a build without them.
     "test-no-std": Step(
-        f"""cargo test {NO_STD} --features serde --tests --no-fail-fast
+        f"""RATELIMIT_ALL_SEEDS=yes cargo test {NO_STD} --features serde --tests --no-fail-fast
         cargo build {NO_STD} --features serde --lib
         rustc --edition 2024 --crate-type lib --emit metadata --out-dir "$CARGO_TARGET_DIR/no-std" \
             -L "dependency=$RATELIMIT_BUILT/deps" --extern "ratelimit_core=$RATELIMIT_BUILT/libratelimit_core.rlib" \
@@ -318,8 +277,27 @@ REST = {
     "test-php": scripting("php", "php -d ffi.enable=1", "php"),
     "test-luajit": scripting("luajit", "luajit", "lua"),
     "test-languages-page": over_c('"$PYTHON" examples/tests/pages.py', "ruby php luajit"),
-    "test-valkey": Step(f"{RUST} {WITH_REDIS} -- valkey", "build-native", "redis-server valkey-server openssl"),
-    "test-redis-proxy": Step(f"{RUST} {WITH_REDIS} -- behind_a_proxy", "build-native", "redis-server nutcracker"),
+    "test-valkey": Step(ignored("needs valkey"), "build-rust-tests", "redis-server valkey-server openssl"),
+    "test-redis-proxy": Step(ignored("needs twemproxy"), "build-rust-tests", "redis-server nutcracker"),
+    "test-c-static": over_c('"$PYTHON" tests/c/run.py --static $ARGS', "cc", linux_only=False),
+    "test-c-header": over_c(
+        unittest("tests/released", "test_c.py")
+        + unittest("tests/docs", "test_c.py")
+        + unittest("tests/ffi", python="$BIN/python"),
+        "cc",
+        "build-venv",
+        linux_only=False,
+    ),
+    "test-c-host": over_c('"$PYTHON" tests/c/host/run.py $ARGS', "cc redis-server postgresql"),
+    "test-c-install": over_c(unittest("tests/c"), "pkg-config cmake", linux_only=False),
+    "test-command": Step(
+        unittest("tests/released", "test_command.py")
+        + unittest("tests/docs", "test_console.py")
+        + unittest("tests/docs", "test_demo.py"),
+        "build-native",
+    ),
+    "test-model": Step(unittest("tests/reference")),
+    "test-scripts": Step(unittest("scripts") + unittest("benches"), needs="cargo cc"),
 }
 
 PLATFORMS = {
@@ -362,13 +340,20 @@ CHECK = {
         "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python"
         pages="$CARGO_TARGET_DIR/python/pages"; "$PYTHON" ../scripts/extract_python.py "$pages"
         "$BIN/mypy" "$pages"/*.py; "$BIN/pyright" --pythonpath "$BIN/python" "$pages"/*.py""",
-        "build-venv",
+        "build-linters",
+    ),
+    "check-javascript": Step(f"{BIOME} ci --error-on-warnings --colors=off", needs="node"),
+    # Nothing is linked, so the variable spares the build of libFuzzer's C++.
+    "check-fuzz": Step(
+        """export CUSTOM_LIBFUZZER_PATH=unused/libfuzzer.a
+        for crate in core bindings/c; do cargo check --locked --manifest-path $crate/fuzz/Cargo.toml; done""",
+        needs="cargo cc",
     ),
     "check-platforms": Step(f"{OTHER_SYSTEMS} types", needs="cargo cc clippy desktop-targets"),
     "check-vectors": Step('"$PYTHON" tests/reference/generate.py --check'),
-    # With --examples, cargo chooses the features of build-native, and so builds nothing twice.
+    # With an example, cargo chooses the features of build-native, and so builds nothing twice.
     "check-project": Step(
-        f"""cargo build {ALL} --examples --bin xtask; cargo test {ALL} --bin xtask
+        f"""cargo build {TESTED} --example login --bin xtask; cargo test {TESTED} --bin xtask
         {XTASK} tidy; {XTASK} surface; {XTASK} header --check""",
         "build-native",
     ),
@@ -389,7 +374,7 @@ PACKAGES = {
         f'export OLDER_PYTHON="$CARGO_TARGET_DIR/python/{LAST_RELEASE}/bin/python"\n'
         + unittest("tests/deploys", "last_release.py", "$BIN/python"),
         "build-wheel build-last-release",
-        "redis-server faketime",
+        "redis-server postgresql faketime",
         linux_only=True,
     ),
     "check-npm-git": Step(
@@ -398,10 +383,10 @@ PACKAGES = {
 }
 
 FORMAT = build(
-    f"""cargo fmt --all; "$BIN/ruff" format --quiet scripts site benches tests
+    f"""cargo fmt --all; {BIOME} check --write; "$BIN/ruff" format --quiet scripts site benches tests
     cd python; {RUFF} check --fix {PYTHON_SOURCES}; {RUFF} format {PYTHON_SOURCES}""",
-    "build-venv",
-    "cargo rustfmt",
+    "build-linters",
+    "cargo rustfmt node",
 )
 
 STEPS = {**BUILDS, **TEST, **REST, **PLATFORMS, **CHECK, **PACKAGES, "format": FORMAT}
@@ -412,7 +397,7 @@ GROUPS = {
     "check": list(CHECK),
     "release-check": [
         *PACKAGES,
-        *["test-c", "test-c-host", "test-c-install", "test-command"],
-        *["test-python", "test-python-deployed", "test-javascript", "test-javascript-package"],
+        *["test-c", "test-c-static", "test-c-header", "test-c-host", "test-c-install", "test-command"],
+        *["test-python", "test-python-slow", "test-javascript", "test-javascript-slow", "test-javascript-package"],
     ],
 }

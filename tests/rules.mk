@@ -14,18 +14,17 @@ mutants: ## List small changes of core that no test finds. An hour, or a part wi
 	@mkdir -p $(TARGET)
 	@# The fastest tests find most changes. The others run for the rest. Status 3: some changes never end.
 	$(BREAK) --config tests/mutants_no_std.toml --no-default-features --output $(TARGET)/no-std --timeout 60 \
-		$(addprefix --cargo-arg=--test=,vectors facts properties allocation) $(ARGS) || [ $$? = 3 ]
+		$(addprefix --cargo-arg=--test=,api allocation) $(ARGS) || [ $$? = 3 ]
 	$(BREAK) --config tests/mutants.toml --output $(TARGET) --timeout 20 \
-		$(addprefix --cargo-arg=--test=,vectors facts) $(ARGS) || true
+		--cargo-arg=--test=api $(ARGS) -- -- vectors:: facts:: || true
 	$(BREAK) --config tests/mutants.toml --output $(TARGET) --iterate --timeout 60 --cargo-arg=--lib \
-		$(addprefix --cargo-arg=--test=,vectors facts contract properties allocation serde faults) $(ARGS) \
-		|| [ $$? = 3 ]
+		$(addprefix --cargo-arg=--test=,api allocation) $(ARGS) || [ $$? = 3 ]
 
 mutants-driver: ## The same for failure handling, judged by the simulation. Three hours, or a part with ARGS='--shard 0/9'
 	@$(INSTALL_MUTANTS)
 	@mkdir -p $(TARGET)
 	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants_driver.toml --output $(TARGET) --timeout 120 \
-		--sharding round-robin $(addprefix --cargo-arg=--test=,supervisor quotas waiting simulation) $(or $(ARGS),--shard 0/1) || [ $$? = 3 ]
+		--sharding round-robin $(addprefix --cargo-arg=--test=,api simulation) $(or $(ARGS),--shard 0/1) || [ $$? = 3 ]
 
 fuzz: ## Test core and the C functions with random input, SECONDS_EACH (60) seconds for each target
 	rustup toolchain install nightly --profile minimal --no-self-update
@@ -38,14 +37,14 @@ fuzz: ## Test core and the C functions with random input, SECONDS_EACH (60) seco
 
 miri: ## Run tests of core and the C functions in an interpreter that finds undefined behaviour
 	rustup toolchain install nightly --profile minimal --component miri,rust-src --no-self-update
-	MIRIFLAGS=-Zmiri-disable-isolation $(CARGO) +nightly miri test --locked --target-dir $(TARGET)/miri $(CORE) --test contract
+	MIRIFLAGS=-Zmiri-disable-isolation $(CARGO) +nightly miri test --locked --target-dir $(TARGET)/miri $(CORE) --test api contract::
 	MIRIFLAGS=-Zmiri-disable-isolation $(CARGO) +nightly miri test --locked --target-dir $(TARGET)/miri \
 		--package ratelimit-c --test border
 
 tsan: ## Run the tests with threads under ThreadSanitizer
 	rustup toolchain install nightly --profile minimal --component rust-src --no-self-update
 	RUSTFLAGS=-Zsanitizer=thread $(CARGO) +nightly test --locked -Zbuild-std --target $(HOST) --target-dir $(TARGET)/tsan \
-		$(CORE) --test threads
+		$(CORE) --test api threads::
 
 msrv: ## Build with the oldest supported Rust
 	@if rustup toolchain install $(MSRV) --profile minimal --no-self-update; then \

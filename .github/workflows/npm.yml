@@ -20,7 +20,7 @@ jobs:
     env:
       RELEASE: "yes"
       TESTS: >-
-        test-javascript test-javascript-stores test-javascript-folder test-javascript-pages test-javascript-package
+        test-javascript test-javascript-stores test-javascript-slow test-javascript-package
         test-runtimes test-wasi
     steps:
       - uses: actions/checkout@v7

@@ -101,13 +101,13 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with: { python-version: "3.14t" }
-      - run: make tools FOR="test-python test-postgres-all"
+      - run: make tools FOR="test-python test-python-postgres"
       - run: pip install --requirement python/requirements.txt
       - run: maturin build --release --locked --features pyo3/macros --interpreter python --out dist
         working-directory: python
       - run: |
           pip install --no-index --no-deps dist/*.whl
-          pytest tests --ignore tests/test_installation.py --ignore tests/test_older.py
+          pytest tests --all --ignore tests/test_installation.py --ignore tests/test_older.py
         working-directory: python
 
   sdist:

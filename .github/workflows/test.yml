@@ -29,9 +29,16 @@ jobs:
         with: { python-version: "3.13" }
       - run: make tools
       - run: make test
-      # Packaging differs by system, and the job `rest` covers only Linux.
+      # These differ by system, and the job `rest` covers only Linux.
       - if: runner.os == 'macOS'
-        run: make --keep-going test-javascript-package test-python-deployed test-python-types test-redis-long
+        env:
+          TESTS: >-
+            test-rust test-rust-slow test-redis-others test-postgres test-c-static test-c-header test-c-install test-command
+            test-python-web test-python-slow test-python-types test-javascript-slow test-javascript-stores
+            test-javascript-package test-web test-scripts
+        run: |
+          make tools FOR="$TESTS"
+          xargs python3 scripts/run.py <<<"$TESTS"
       - if: failure()
         uses: actions/upload-artifact@v7
         with: { name: "logs-${{ matrix.runner }}", path: target/logs }
@@ -48,7 +55,7 @@ jobs:
         with: { node-version: "20" }
       - uses: actions/setup-python@v7
         with: { python-version: "3.13" }
-      - run: cargo test --locked --package ratelimit-core
+      - run: RATELIMIT_ALL_SEEDS=yes cargo test --locked --package ratelimit-core
       - name: Python
         run: |
           python -m pip wheel --no-deps --wheel-dir target/wheel ./python

@@ -1,5 +1,5 @@
 // Builds the npm package, for an install from git, `make npm`, a release and the tests. It needs only Node.js and Rust.
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { buildAddon, buildForOldGlibc, libraryName, requireOldGlibc } from "./addon.mjs";
@@ -17,6 +17,7 @@ const USAGE = `usage: node node/build/main.mjs COMMAND
 From source:
   archive DIRECTORY    build everything, and pack it as one archive. BUILD=no reuses the WebAssembly and JavaScript
   prepare              build everything in the repository's root, where npm expects a git dependency
+  pretest              the same, then install the result and the tests' packages in node/test
 
 For a release:
   addon DIRECTORY      build the addon, and write its package
@@ -32,9 +33,12 @@ Options of archive and addon:
 Steps of scripts/steps.py:
   wasm, wasi           build the WebAssembly module, or the CLI for WASI. --probe only looks for a compiler
   javascript           check the types, and build node/dist from the module
-  tests                the same, then pack it with the addon in RATELIMIT_BUILT, and install it in node/test`;
+  tests                the same, then install it in node/test with the addon in RATELIMIT_BUILT
+  test-archives        pack node/dist with that addon`;
 
 const CLI = join(target, "wasm/command.wasm");
+const INSTALLED_FOR_TESTS = join(node, "test/node_modules", manifest.name);
+const TEST_ADDON = { platform: here, library: join(process.env.RATELIMIT_BUILT ?? join(target, "debug"), libraryName(here.os)) };
 
 /** @typedef {{ target?: string, addon?: string, probe?: boolean, "wait-s"?: string }} Options */
 
@@ -57,7 +61,7 @@ async function buildJavaScript(isChecked) {
 async function buildPortable() {
   // What can be missing fails before minutes of compiling.
   hostTarget();
-  installTools();
+  installTools("build");
   buildModule();
   rmSync(CLI, { force: true });
   // No Linux distribution packages this target, and the addon has the CLI too.
@@ -98,6 +102,12 @@ const COMMANDS = {
     stageCode(root, allParts({}));
     markPrepared();
   },
+  async pretest() {
+    await COMMANDS.prepare();
+    installTools("test");
+    empty(INSTALLED_FOR_TESTS);
+    for (const file of ["package.json", ...manifest.files]) cpSync(join(root, file), join(INSTALLED_FOR_TESTS, file), { recursive: true });
+  },
   addon(options, directory) {
     requireEmpty(directory);
     const platform = platformFor(options);
@@ -124,15 +134,16 @@ const COMMANDS = {
   javascript: () => buildJavaScript(true),
   async tests() {
     await buildJavaScript(true);
-    const packed = join(target, "npm-tests");
-    const addon = { platform: here, library: join(process.env.RATELIMIT_BUILT ?? join(target, "debug"), libraryName(here.os)) };
+    stagePackage(INSTALLED_FOR_TESTS, { addon: TEST_ADDON });
+  },
+  "test-archives"() {
+    const [packed, addon] = [join(target, "npm-tests"), TEST_ADDON];
     empty(packed);
     stagePackage(join(packed, "package"), {});
     stageAddon(join(packed, "addon-here"), addon);
     npm(packed, "pack", "--loglevel=error", "./package", "./addon-here");
     stagePackage(join(packed, "whole/staged"), { addon });
     pack("staged", join(packed, "whole"));
-    stagePackage(join(node, "test/node_modules", manifest.name), { addon });
   },
 };
 

@@ -3,15 +3,17 @@ import { existsSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { node, npm } from "./system.mjs";
 
-const build = join(node, "build");
-const read = (...path) => JSON.parse(readFileSync(join(build, ...path, "package.json"), "utf8"));
+const read = (...path) => JSON.parse(readFileSync(join(...path, "package.json"), "utf8"));
 
-/** Installs the tools in `node/build`, unless they are there. */
-export function installTools() {
-  const isInstalled = ([name, version]) => existsSync(join(build, "node_modules", name)) && read("node_modules", name).version === version;
-  if (Object.entries(read().dependencies).every(isInstalled)) return;
+/** @type {(name: "build" | "test") => void} Installs the tools of a directory in `node`, unless they are there. */
+export function installTools(name) {
+  const [directory, modules] = [join(node, name), join(node, name, "node_modules")];
+  // An alias has the form `npm:NAME@VERSION`.
+  const isInstalled = ([tool, version]) => existsSync(join(modules, tool)) && read(modules, tool).version === version.split("@").at(-1);
+  const { dependencies, devDependencies } = read(directory);
+  if (Object.entries({ ...dependencies, ...devDependencies }).every(isInstalled)) return;
   // The npm that runs `prepare` passes on its own settings. The tools' binaries are optional dependencies.
-  npm(build, "ci", "--global=false", "--include=optional", "--ignore-scripts", "--loglevel=error");
+  npm(directory, "ci", "--global=false", "--include=dev", "--include=optional", "--ignore-scripts", "--loglevel=error");
 }
 
 /** Uses the tests' modules, which have the same tools, and the types of the frameworks. */

@@ -1,4 +1,4 @@
-// What `make build-npm` packs for the tests.
+// What `make build-npm-archives` packs for the tests.
 import { join } from "node:path";
 import { addonPackage, here } from "../build/platforms.mjs";
 import { manifest, node, run, target } from "../build/system.mjs";

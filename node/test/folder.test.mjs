@@ -4,13 +4,14 @@ import { fork } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after, test as anyTest } from "node:test";
 import { Limiter, ManualClock, onWarning } from "ratelimit-rs";
 
 const root = mkdtempSync(join(tmpdir(), "ratelimit-"));
 after(() => rmSync(root, { recursive: true, force: true }));
 
-/** Options that fail only if a process never gives the folder back. */
+const skip = process.platform !== "linux" && "NOT RUN: the file store needs Linux";
+const test = (name, body) => anyTest(name, { skip }, body);
 
 test("the workers of a cluster let exactly 5 of 30 logins through", async () => {
   const cluster = fork(new URL("folder-cluster.mjs", import.meta.url), [join(root, "cluster")]);

@@ -17,6 +17,10 @@ Redis = redis_server.Server
 free_port = redis_server.free_port
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--all", action="store_true", help="also run the tests marked `slow` or `postgres`")
+
+
 def pytest_configure() -> None:
     # A shell starts background jobs with SIGINT ignored, and tests of Ctrl-C would wait for ever.
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -30,6 +34,9 @@ def pytest_collection_finish() -> None:
 def pytest_itemcollected(item: pytest.Item) -> None:
     if "postgres" in getattr(item, "fixturenames", ()):
         item.add_marker("postgres")
+    if not (item.config.getoption("all", False) or item.config.getoption("markexpr")):
+        for marker in filter(item.get_closest_marker, ("postgres", "slow")):
+            item.add_marker(pytest.mark.skip(reason=f"runs with `-m {marker}` or `--all`"))
 
 
 @pytest.hookimpl(wrapper=True)

@@ -65,6 +65,9 @@ class Handler(BaseHTTPRequestHandler):
 
 def serve(monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
     """The body of a fixture. It hides the proxies of the environment."""
+    # Each httpx client would parse a whole bundle of CAs. A directory is read only for a TLS handshake.
+    monkeypatch.delenv("SSL_CERT_FILE", raising=False)
+    monkeypatch.setenv("SSL_CERT_DIR", os.path.dirname(__file__))
     for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
         monkeypatch.delenv(name)
     monkeypatch.setenv("no_proxy", "*")

@@ -17,6 +17,7 @@ def run(program: str, *arguments: object) -> list[str]:
     return done.stdout.splitlines()
 
 
+@pytest.mark.slow
 def test_counts_in_sqlite_go_on_in_the_next_process(tmp_path: Path) -> None:
     stay_in_one_minute(10)
     assert run("own-store-python/in_sqlite.py", tmp_path / "counts.db") == [
@@ -33,6 +34,7 @@ def test_counts_in_postgres(postgres) -> None:
 
 
 @pytest.mark.usefixtures("redis")  # Only to be listed as not run where there is no Redis.
+@pytest.mark.slow
 def test_workers_with_redis_allow_one_limit_together() -> None:
     lines = run("shared-workers/demo.py")
     assert len(lines) == 4

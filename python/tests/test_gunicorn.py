@@ -16,6 +16,8 @@ from urllib.request import urlopen
 import pytest
 from conftest import free_port
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 import json, os
 import ratelimit

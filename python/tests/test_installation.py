@@ -11,15 +11,24 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 HERE = Path(__file__).parent
 ROOT = HERE.parents[1]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
-[WHEEL] = (TARGET / "python/wheel").glob("*.whl")
 ASKS = """
 import sys, sysconfig
 free = "t" if sysconfig.get_config_var("Py_GIL_DISABLED") else ""
 print(sys.implementation.name, f"{sys.version_info[0]}.{sys.version_info[1]}{free}")
 """
+
+
+@pytest.fixture
+def wheel() -> Path:
+    if not (built := list(TARGET.glob("python/wheel/*.whl"))):
+        pytest.skip("NOT RUN: installing the wheel needs `make test-python-slow`")
+    [only] = built
+    return only
 
 
 @functools.cache
@@ -51,17 +60,17 @@ def smoke(python: Path, folder: Path) -> str:
     return done.stdout
 
 
-def test_the_wheel_is_for_every_cpython_and_a_release_for_any_linux_from_2014_on() -> None:
-    assert "-cp310-abi3-" in WHEEL.name
+def test_the_wheel_is_for_every_cpython_and_a_release_for_any_linux_from_2014_on(wheel: Path) -> None:
+    assert "-cp310-abi3-" in wheel.name
     if os.environ.get("RELEASE") == "yes" and sys.platform == "linux":
-        assert "manylinux2014_" in WHEEL.name
-    names = zipfile.ZipFile(WHEEL).namelist()
+        assert "manylinux2014_" in wheel.name
+    names = zipfile.ZipFile(wheel).namelist()
     for name in ("__init__.py", "_ratelimit.pyi", "py.typed", "usage-rules.md", "testing/plugin.py"):
         assert f"ratelimit/{name}" in names
     assert [name for name in names if "/tests/" in name or name.endswith("Cargo.lock")] == []
 
 
 @pytest.mark.parametrize("name", interpreters())
-def test_the_wheel_runs_where_nothing_else_is_installed(name: str, tmp_path: Path) -> None:
-    python = install(interpreters()[name], tmp_path / "venv", "--no-index", str(WHEEL))
+def test_the_wheel_runs_where_nothing_else_is_installed(name: str, wheel: Path, tmp_path: Path) -> None:
+    python = install(interpreters()[name], tmp_path / "venv", "--no-index", str(wheel))
     print(smoke(python, tmp_path))

@@ -22,18 +22,22 @@ OLDER = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "python/older/bin/
 @pytest.fixture(scope="module")
 def older() -> dict[str, Any]:
     """Runs the scenarios with the older package, in its own environment."""
+    if not OLDER.exists():
+        pytest.skip("NOT RUN: comparing with the older package needs `make test-python-slow`")
     program = [OLDER, scenarios.__file__]
     done = subprocess.run(program, capture_output=True, text=True, check=True)
     seen: dict[str, Any] = json.loads(done.stdout)
     return seen
 
 
+@pytest.mark.slow
 def test_every_scenario_runs_with_the_older_package(older: dict[str, Any]) -> None:
     assert list(older) == list(scenarios.SCENARIOS)
     assert len(older) > 20
 
 
 @pytest.mark.parametrize("name", scenarios.SCENARIOS)
+@pytest.mark.slow
 def test_a_scenario_has_the_same_result_with_both_packages(name: str, older: dict[str, Any]) -> None:
     ours = json.loads(json.dumps(scenarios.SCENARIOS[name](ratelimit, scenarios.Clock())))
     assert ours == older[name]

@@ -210,6 +210,7 @@ def run_in(library: Any, main: Callable[[], Any]) -> Any:
     "kind",
     ["async", "sync", "sync, with a loop per call", "async, with a loop per call", "lambda, with a loop per call"],
 )
+@pytest.mark.slow
 def test_a_slow_function_is_busy_so_the_fallback_enforces_the_limit(library: Any, kind: str) -> None:
     def increment(*_: Any) -> int:
         time.sleep(0.05)

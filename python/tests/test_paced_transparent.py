@@ -96,6 +96,7 @@ def observe(send: Send, api: Api, **arguments: Any) -> Any:
     return result, api.received
 
 
+@pytest.mark.slow
 def test_generated_requests(open_client: Open, api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("urllib3.filepost.choose_boundary", lambda: "b")
     clients, closed = [open_client(False), open_client(True)], f"http://127.0.0.1:{free_port()}"
@@ -123,6 +124,7 @@ def test_the_proxies_of_the_environment(open_client: Open, api: Api, monkeypatch
 
 
 @pytest.mark.parametrize("library", [httpx, httpx2])
+@pytest.mark.slow
 def test_no_request_queues_for_a_connection(library: Any, api: Api) -> None:
     async def main() -> list[Any]:
         transport = AsyncPacedTransport(Limiter("1000/day"), timeout=0)

@@ -40,6 +40,7 @@ def test_a_child_warns_once_about_a_limiter_from_before_the_fork() -> None:
     assert lines == [f"ratelimit WARNING forked {MESSAGE}", "child 3 2", "young 4", "parent 3"]
 
 
+@pytest.mark.slow
 def test_every_method_can_cause_the_warning() -> None:
     verbs = ["check('a')", "allow('a')", "peek('a')", "remaining('a')", "check_many(['a'])", "reset('a')", "sweep()"]
     for verb in [*verbs, "clear()", "check_at('a', 5)", "refund('a', decision)"]:
@@ -204,6 +205,7 @@ START_PYTEST = "import pytest; pytest.main(['-s', 'test_own.py'])"
 
 
 @pytest.mark.parametrize("is_uninstalled", [False, True])
+@pytest.mark.slow
 def test_submodules_say_that_the_older_package_replaced_our_files(is_uninstalled: bool, tmp_path: Path) -> None:
     shutil.copytree(Path(ratelimit.__file__).parent, tmp_path / "ratelimit")
     for name in ("__init__.py", "decorators.py", "exception.py"):

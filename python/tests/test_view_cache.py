@@ -25,6 +25,7 @@ def create(kind: str) -> Limiter | SharedLimiter:
     return Limiter(text) if kind == "plain" else shared(text, name=uuid.uuid4().hex, store="memory://")
 
 
+@pytest.mark.slow
 def test_each_string_gets_its_own_limit_and_the_cache_is_bounded(kind: str) -> None:
     api = create(kind)
     view = api.with_limits("sliding 9/day")

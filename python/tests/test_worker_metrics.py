@@ -16,6 +16,8 @@ from test_gunicorn import PATIENCE, ask, gunicorn, wait_for_end
 from ratelimit import Limiter
 from ratelimit.metrics.prometheus import register
 
+pytestmark = pytest.mark.slow
+
 SERVICE = """
 import json, os
 import ratelimit

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Builds the C and C++ programs in this folder with an installed library, and runs them.
 
-Each program prints `NAME: N passed, N failed`. It is linked with the shared and with the static library.
+Each program prints `NAME: N passed, N failed`.
 
-    run.py [PROGRAM...]             such as vectors.c; all of them without a name. With the system's compilers
-    run.py --memory [PROGRAM...]    with clang, under valgrind, and with the address and undefined behaviour sanitizers
+    run.py [PROGRAM...]             such as vectors.c; all of them without a name. With the shared library
+    run.py --static [PROGRAM...]    with the static library
+    run.py --memory [PROGRAM...]    with both: clang, valgrind, and the address and undefined behaviour sanitizers
 """
 
 import hashlib
@@ -26,7 +27,8 @@ TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 CHECKS_MEMORY = "--memory" in sys.argv
 LIMIT_S = int(os.environ.get("TEST_LIMIT_S", "300"))
-OUT = TARGET / ("c-memory" if CHECKS_MEMORY else "c")
+LINKAGES = ["shared", "static"] if CHECKS_MEMORY else ["static"] if "--static" in sys.argv else ["shared"]
+OUT = TARGET / ("c-memory" if CHECKS_MEMORY else f"c-{LINKAGES[0]}")
 PREFIX = OUT / "prefix"
 
 WARNINGS = "-Wall -Wextra -Werror -pedantic -Wconversion -Wshadow"
@@ -66,7 +68,7 @@ class Build:
     @property
     def libraries(self):
         # With the static library a sanitizer checks the library's memory accesses too.
-        return ["static"] if self.sanitized else list(LIBRARY)
+        return ["static"] if self.sanitized else LINKAGES
 
     def path(self, ending):
         kind = "-sanitized" if self.sanitized else ""
@@ -143,7 +145,7 @@ def plan(sources):
     for source in sources:
         suffix = pathlib.Path(source).suffix
         usual, clang = COMPILERS[suffix], CLANG[suffix]
-        yield from (Run(Build(source, usual), library, under_valgrind=CHECKS_MEMORY) for library in LIBRARY)
+        yield from (Run(Build(source, usual), library, under_valgrind=CHECKS_MEMORY) for library in LINKAGES)
         if CHECKS_MEMORY:
             builds = [Build(source, clang), Build(source, usual, sanitized=True), Build(source, clang, sanitized=True)]
             yield from (Run(build, library) for build in builds for library in build.libraries)
@@ -162,7 +164,7 @@ def finish(job, name):
 
 
 def main():
-    named = [name for name in sys.argv[1:] if name != "--memory"]
+    named = [name for name in sys.argv[1:] if name not in ("--memory", "--static")]
     sources = named or sorted(path.name for path in HERE.glob("*.c*"))
     if sys.platform != "linux" and "shared.c" in sources:
         sources.remove("shared.c")

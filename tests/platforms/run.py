@@ -80,7 +80,7 @@ def free_threaded() -> None:
     pinned = re.findall(r"(?m)^(?:pytest|redis|trio)\b.*", (ROOT / "python/requirements.txt").read_text())
     run(python, "-m", "pip", "install", "--quiet", "greenlet", *pinned, wheel)
     tests = [f"tests/test_{name}.py" for name in ("exit", "process", "waiting")]
-    run(out / "venv/bin/pytest", "-p", "no:cacheprovider", "-q", "--timeout", "300", *tests, cwd=ROOT / "python")
+    run(out / "venv/bin/pytest", "-p", "no:cacheprovider", "-q", "--all", "--timeout=300", *tests, cwd=ROOT / "python")
 
 
 def musl() -> None:

@@ -12,7 +12,7 @@ use ratelimit_core::{Decision, Key, Kind, Policy};
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
-#[path = "../../tests/http/syntax.rs"]
+#[path = "../../tests/api/http/syntax.rs"]
 mod syntax;
 
 #[derive(Arbitrary, Debug)]

@@ -1,5 +1,5 @@
 //! Compiles only while neither `ratelimit-core` nor anything below it brings `std` along: a program has one panic
-//! handler, and `std` has one. No target of cargo's, since the tests' own crates do bring it; `make test` compiles it.
+//! handler, and `std` has one. No target of cargo's, since the tests' own crates do bring it; `make test-no-std` compiles it.
 #![no_std]
 
 use core::panic::PanicInfo;

@@ -15,6 +15,7 @@
 //!
 //! [`redis::Server`] and [`PostgresServer`] are the servers of all Rust tests.
 
+mod alone;
 mod case;
 mod decision;
 mod drive;
@@ -33,6 +34,7 @@ pub mod waiting;
 mod way;
 mod worlds;
 
+pub use alone::{ran_alone, stderr_alone};
 pub use case::{Case, Config, Parsed, Policy, Text, World};
 pub use decision::{Decision, Failure, Kind, Restored, Stats};
 pub use drive::{drive_config, drive_text, drive_world};

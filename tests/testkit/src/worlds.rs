@@ -52,10 +52,10 @@ pub fn seed() -> u64 {
     }
 }
 
-/// Returns how many of a long search's seeds to run: an eighth if `$RATELIMIT_SAMPLE` is set, as in `make test`.
+/// Returns how many of a long search's seeds to run: all if `$RATELIMIT_ALL_SEEDS` is set, else an eighth.
 #[must_use]
 pub fn sample(count: u32) -> u32 {
-    if env::var_os("RATELIMIT_SAMPLE").is_some() { count.div_ceil(8) } else { count }
+    if env::var_os("RATELIMIT_ALL_SEEDS").is_none() { count.div_ceil(8) } else { count }
 }
 
 /// Starts `generate.py` with these arguments by the Python that `$PYTHON` names, else `python3`.

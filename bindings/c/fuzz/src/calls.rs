@@ -1,7 +1,7 @@
 //! Any calls with any arguments, each put to core too.
 
-use crate::twin::{Name, Rarely, Rule};
-use crate::world::World;
+use super::twin::{Name, Rarely, Rule};
+use super::world::World;
 use arbitrary::{Arbitrary, Unstructured};
 use ratelimit::RATELIMIT_NOW;
 

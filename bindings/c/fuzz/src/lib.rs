@@ -1,4 +1,4 @@
-//! What the fuzzers run; `bindings/c/tests/fuzz.rs` runs the same on every test run, for seconds and on stable Rust.
+//! What the fuzzers run; `bindings/c/tests/process/fuzz.rs` runs the same on every test run, for seconds and on stable Rust.
 
 pub mod calls;
 pub mod texts;

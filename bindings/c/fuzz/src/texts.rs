@@ -1,6 +1,6 @@
 //! Policies as any bytes.
 
-use crate::twin::core;
+use super::twin::core;
 use ratelimit::*;
 use ratelimit_core::Policy;
 

@@ -1,7 +1,7 @@
 //! Limiters under way, and what each call does to C and to core.
 
-use crate::calls::{Ask, Call};
-use crate::twin::{Name, Rule, Twin, decision, join, key, set_now, time};
+use super::calls::{Ask, Call};
+use super::twin::{Name, Rule, Twin, decision, join, key, set_now, time};
 use ratelimit::*;
 use ratelimit_core::{Decision, Error, KeyRef, Kind, Limiter};
 use std::ffi::CStr;

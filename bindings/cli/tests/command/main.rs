@@ -4,6 +4,7 @@
 
 mod calendar;
 mod decisions;
+mod doctor;
 mod explain;
 mod failures;
 mod files;

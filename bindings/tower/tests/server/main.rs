@@ -3,9 +3,12 @@
 mod keys;
 mod limits;
 mod nesting;
+mod no_logger;
 mod outcomes;
 mod recipes;
 mod servers;
+mod shared;
 mod streams;
 mod vectors;
+mod warnings;
 mod world;

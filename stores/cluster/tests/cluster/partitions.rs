@@ -64,6 +64,7 @@ fn both_sides_report_a_partition_and_its_end() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_listed_member_that_never_connects_is_reported_and_one_that_left_is_not_lost() {
     let ([first, second], never) = (free_ports(), Proxy::dead_end());
     let mut stays = Process::start(first, &[first, never.port]);
@@ -107,6 +108,7 @@ fn a_merge_warns_that_it_drops_the_counters_of_a_member_that_left_the_younger_si
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_end_of_a_chain_reports_that_it_does_not_reach_the_leader() {
     let (mut processes, links) = linked::<4>();
     [(2, 0), (3, 0), (3, 1)].into_iter().for_each(|(later, earlier)| links[later][earlier].cut(true));

@@ -168,6 +168,7 @@ fn a_leader_leaves_with_many_keys() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn leaving_succeeds_only_when_a_paused_process_has_confirmed() {
     let (_, mut processes) = start::<3>();
     assert_eq!(check(&mut processes[..1], 70), 70);

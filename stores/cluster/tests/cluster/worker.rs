@@ -132,7 +132,7 @@ impl log::Log for Warnings {
 /// - `logged TEXT`: returns how many warnings contain the text;
 /// - `leave`, `leave MS`: leaves the cluster; returns 1 if that was in order.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "other tests run it in processes of their own"]
+#[ignore = "helper: other tests run it in processes of their own"]
 async fn run() {
     let Ok(listen) = env::var("CLUSTER_LISTEN") else { return };
     let addresses = env::var("CLUSTER_ADDRESSES").unwrap();

@@ -1,4 +1,4 @@
-//! The catalog of a name's policy strings. `stores/shared/tests/catalog.rs` has the rules that all stores share.
+//! The catalog of a name's policy strings. `stores/shared/tests/shared/catalog.rs` has the rules that all stores share.
 
 use crate::common::policies;
 use ratelimit_core::driver::stack_text;

@@ -89,7 +89,7 @@ fn version_1_stays_while_another_process_has_it_open() {
 }
 
 #[test]
-#[ignore = "writes a fixture; only for a new version of the format"]
+#[ignore = "manual: writes a fixture; only for a new version of the format"]
 fn write_fixture() {
     let folder = tempfile::tempdir().unwrap();
     let limiter = open(folder.path(), STACK, 4);

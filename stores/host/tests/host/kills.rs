@@ -12,7 +12,7 @@ fn a_killed_process_loses_nothing_of_others() {
 }
 
 #[test]
-#[ignore = "takes minutes; make host-kills runs it"]
+#[ignore = "manual: takes minutes; make host-kills runs it"]
 fn a_thousand_killed_processes_lose_nothing_of_others() {
     kill_processes(1_000);
 }

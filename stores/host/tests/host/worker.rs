@@ -30,7 +30,7 @@ pub(crate) fn result(child: &mut Child) -> u64 {
 }
 
 #[test]
-#[ignore = "other tests run it in processes of their own"]
+#[ignore = "helper: other tests run it in processes of their own"]
 fn run() {
     let Ok(task) = env::var("HOST_TASK") else { return };
     let folder = PathBuf::from(env::var_os("HOST_FOLDER").unwrap());

@@ -16,6 +16,7 @@ const COLUMNS: &str = "SELECT table_name, column_name, data_type, is_nullable FR
     WHERE table_schema = 'ratelimit' ORDER BY table_name, ordinal_position";
 
 #[tokio::test]
+#[ignore = "needs postgres"]
 async fn version_1_is_read_and_written() {
     let server = PostgresServer::start(&[]);
     let (store, policies) = (Postgres::new(&server.url).unwrap(), Policy::parse_stack(LIMIT).unwrap());
@@ -44,6 +45,7 @@ async fn version_1_is_read_and_written() {
 
 /// Processes of different versions exclude each other only if they agree on this number.
 #[tokio::test]
+#[ignore = "needs postgres"]
 async fn the_lock_of_a_key_is_the_first_63_bits_of_its_sha_256() {
     let server = PostgresServer::start(&[]);
     let counts = open(&server.url, LIMIT);

@@ -10,6 +10,7 @@ use tokio::time::{advance, pause, resume};
 const ROWS: &str = "SELECT count(*) FROM ratelimit.records_v1";
 
 #[tokio::test]
+#[ignore = "needs postgres"]
 async fn overlapping_batches_create_the_tables_once_and_count_exactly_under_unusual_defaults() {
     let server = PostgresServer::start(&[]);
     for setting in ["default_transaction_isolation = 'repeatable read'", "bytea_output = escape", "search_path = ''"] {
@@ -29,6 +30,7 @@ async fn overlapping_batches_create_the_tables_once_and_count_exactly_under_unus
 }
 
 #[tokio::test]
+#[ignore = "needs postgres"]
 async fn keys_stay_data_and_clear_deletes_only_those_of_its_limit() {
     let server = PostgresServer::start(&[]);
     let (counts, other) = (open(&server.url, "sliding 1/day"), open(&server.url, "sliding 2/day"));
@@ -45,6 +47,7 @@ async fn keys_stay_data_and_clear_deletes_only_those_of_its_limit() {
 }
 
 #[tokio::test]
+#[ignore = "needs postgres"]
 async fn an_unreadable_record_fails_only_its_own_key_until_a_reset() {
     let server = PostgresServer::start(&[]);
     let counts = open(&server.url, "sliding 5/day");
@@ -57,6 +60,7 @@ async fn an_unreadable_record_fails_only_its_own_key_until_a_reset() {
 }
 
 #[tokio::test]
+#[ignore = "needs postgres"]
 async fn calls_delete_expired_rows_and_an_idle_process_disconnects() {
     let server = PostgresServer::start(&[]);
     let [counts, other] = [(); 2].map(|()| open(&server.url, "sliding 5/day"));

@@ -11,6 +11,7 @@ async fn remaining(url: &str) -> Result<u32, String> {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn databases_passwords_and_unix_sockets_work() {
     let folder = tempfile::tempdir().unwrap();
     let socket = folder.path().join("redis.sock");
@@ -27,6 +28,7 @@ async fn databases_passwords_and_unix_sockets_work() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn the_documented_rights_are_enough() {
     let server = Server::start("redis-server", &[]);
     server.add_documented_user();
@@ -42,6 +44,7 @@ async fn the_documented_rights_are_enough() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_renewed_password_is_sent_on_the_open_connection() {
     let (server, file) = (Server::start("redis-server", &[]), tempfile::NamedTempFile::new().unwrap());
     server.run("ACL SETUSER ada on >first ~* +@all");
@@ -65,6 +68,7 @@ async fn a_renewed_password_is_sent_on_the_open_connection() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_renewed_password_is_read_from_its_file() {
     let (server, file) = (Server::start("redis-server", &[]), tempfile::NamedTempFile::new().unwrap());
     let url = format!("redis://ada@127.0.0.1:{}?password_file={}", server.port, file.path().display());
@@ -79,6 +83,7 @@ async fn a_renewed_password_is_read_from_its_file() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn an_error_does_not_quote_the_password() {
     let server = Server::start("redis-server", &["--rename-command", "AUTH", "OTHER"]);
     let answer = remaining(&format!("redis://:hidden@127.0.0.1:{}", server.port)).await;

@@ -21,6 +21,7 @@ fn of_only_key(server: &Server, before: &str, after: &str) -> u64 {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn periods_end_where_core_says_in_every_kind_of_year() {
     let server = Server::start("redis-server", &[]);
     let redis = Redis::new(&server.url()).unwrap();
@@ -46,6 +47,7 @@ async fn periods_end_where_core_says_in_every_kind_of_year() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_key_expires_with_its_period_or_its_last_step() {
     let server = Server::start("redis-server", &[]);
     // Each call is so many minutes after the start, and leaves a TTL of so many.
@@ -84,11 +86,13 @@ async fn a_busy_stepped_key_takes_at_most_25_kb(program: &str) {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_busy_stepped_key_takes_at_most_25_kb_in_redis() {
     a_busy_stepped_key_takes_at_most_25_kb("redis-server").await;
 }
 
 #[tokio::test]
+#[ignore = "needs valkey"]
 async fn a_busy_stepped_key_takes_at_most_25_kb_in_valkey() {
     a_busy_stepped_key_takes_at_most_25_kb(&valkey()).await;
 }

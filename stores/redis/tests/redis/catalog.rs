@@ -1,4 +1,4 @@
-//! The catalog of a name's policy strings. `stores/shared/tests/catalog.rs` has the rules that all stores share.
+//! The catalog of a name's policy strings. `stores/shared/tests/shared/catalog.rs` has the rules that all stores share.
 
 use crate::{policies, until};
 use futures_util::future::join_all;
@@ -55,6 +55,7 @@ fn days_to_live(server: &Server) -> u64 {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn the_first_call_warns_of_an_edit_under_the_documented_acl() {
     let server = Server::start("redis-server", &[]);
     server.add_documented_user();
@@ -67,6 +68,7 @@ async fn the_first_call_warns_of_an_edit_under_the_documented_acl() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn only_the_first_call_writes_and_clear_leaves_it() {
     let server = Server::start("redis-server", &[]);
     let (limiter, _) = open(&server.url(), "login", OLD);
@@ -80,6 +82,7 @@ async fn only_the_first_call_writes_and_clear_leaves_it() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn version_1_is_read_and_written() {
     let server = Server::start("redis-server", &[]);
     let now_ms = wall_clock_ms();
@@ -95,6 +98,7 @@ async fn version_1_is_read_and_written() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn the_script_writes_what_the_shared_rule_does() {
     let (server, start) = (Server::start("redis-server", &[]), header("login"));
     let full = String::from_iter((0..20).map(|limit| format!("5 6 fixed {limit}/day\n")));
@@ -113,6 +117,7 @@ async fn the_script_writes_what_the_shared_rule_does() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn the_key_lasts_as_long_as_its_longest_entry_and_not_as_a_wrong_date() {
     let server = Server::start("redis-server", &[]);
     set(&server, &updated(&[], "login", &policies(OLD), wall_clock_ms() - 2 * DAY_MS));
@@ -124,6 +129,7 @@ async fn the_key_lasts_as_long_as_its_longest_entry_and_not_as_a_wrong_date() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn concurrent_writers_lose_no_entry() {
     let (server, limits) = (Server::start("redis-server", &[]), Vec::from_iter((1..=16).map(|n| format!("{n}/day"))));
     let url = server.url();
@@ -133,6 +139,7 @@ async fn concurrent_writers_lose_no_entry() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_catalog_that_is_denied_is_no_failure_and_is_written_later() {
     let server = Server::start("redis-server", &[]);
     server.run("ACL SETUSER ada on >password ~rl1:login:* +@all");
@@ -145,6 +152,7 @@ async fn a_catalog_that_is_denied_is_no_failure_and_is_written_later() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_full_server_still_shows_the_edit() {
     let server = Server::start("redis-server", &[]);
     run(&server.url(), "login", OLD).await;
@@ -156,6 +164,7 @@ async fn a_full_server_still_shows_the_edit() {
 }
 
 #[tokio::test]
+#[ignore = "needs twemproxy"]
 async fn it_works_behind_a_proxy_and_through_a_sentinel() {
     let servers = [(); 2].map(|()| Server::start("redis-server", &[]));
     let (proxy, sentinel) = (Server::start_twemproxy(&servers), Server::start_sentinel("redis-server", &servers[0]));
@@ -167,6 +176,7 @@ async fn it_works_behind_a_proxy_and_through_a_sentinel() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn in_a_cluster_no_check_waits_for_the_node_of_the_catalog() {
     let buses = [(); 2].map(|()| ratelimit_testkit::free_port().to_string());
     let start = |bus| Server::start("redis-server", &["--cluster-enabled", "yes", "--cluster-port", bus]);

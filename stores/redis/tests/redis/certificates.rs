@@ -141,6 +141,7 @@ impl Seed {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_cluster_node_named_by_ip_may_have_the_name_of_the_seed() {
     let seed = Seed::start().await;
     expect(&seed.pointing_at(seed.port), Ok(())).await;
@@ -156,6 +157,7 @@ async fn a_cluster_node_named_by_ip_may_have_the_name_of_the_seed() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn an_announced_hostname_replaces_the_name_of_the_seed() {
     let seed = Seed::start().await;
     assert_eq!(seed.server.run("CONFIG SET cluster-announce-hostname node.test"), "+OK");
@@ -164,6 +166,7 @@ async fn an_announced_hostname_replaces_the_name_of_the_seed() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_node_that_is_reported_by_name_or_listed_in_the_url_needs_its_own_name() {
     let seed = Seed::start().await;
     let url = seed.pointing_at(seed.port).replace('?', &format!(",127.0.0.1:{}?", seed.port));
@@ -177,6 +180,7 @@ async fn a_node_that_is_reported_by_name_or_listed_in_the_url_needs_its_own_name
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_primary_named_by_ip_may_have_the_name_of_the_sentinel() {
     let authority = Identity::new("authority", VALID, None);
     let own = Identity::new("localhost", VALID, Some(&authority));
@@ -198,6 +202,7 @@ async fn a_primary_named_by_ip_may_have_the_name_of_the_sentinel() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn without_the_check_of_the_hostname_everything_else_is_checked() {
     let [authority, stranger] = ["authority", "stranger"].map(|name| Identity::new(name, VALID, None));
     let url = |port| format!("rediss://127.0.0.1:{port}?ssl_ca_certs={}&ssl_check_hostname=false", authority.path());
@@ -211,6 +216,7 @@ async fn without_the_check_of_the_hostname_everything_else_is_checked() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_certificate_in_ssl_ca_certs_needs_no_issuer_but_its_name_validity_and_key() {
     let url = |port, trusted: &Identity| format!("rediss://localhost:{port}?ssl_ca_certs={}", trusted.path());
     for issuer in [None, Some(&Identity::new("authority", VALID, None))] {

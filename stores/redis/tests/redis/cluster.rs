@@ -52,6 +52,7 @@ fn url(seed: &Server) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_key_keeps_its_count_while_its_slot_moves() {
     let nodes = start_cluster("redis-server", 3).await;
     let [from, to, _] = &nodes[..] else { unreachable!() };
@@ -91,6 +92,7 @@ fn move_slot(nodes: &[Server]) {
 }
 
 #[tokio::test]
+#[ignore = "slow, needs redis"]
 async fn an_idle_client_learns_that_a_slot_has_moved() {
     let nodes = start_cluster("redis-server", 3).await;
     let counts = open(&url(&nodes[0]), "idle", "100/360d");
@@ -104,6 +106,7 @@ async fn an_idle_client_learns_that_a_slot_has_moved() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_migration_to_an_unreachable_node_does_not_fail_open() {
     let mut nodes = start_cluster("redis-server", 3).await;
     let limiter = limiter(&url(&nodes[0]), "100/360d");
@@ -113,6 +116,7 @@ async fn a_migration_to_an_unreachable_node_does_not_fail_open() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn nodes_that_lack_the_preferred_host_name_are_reached_by_ip() {
     let nodes = start_cluster("redis-server", 3).await;
     for node in &nodes {
@@ -129,6 +133,7 @@ async fn nodes_that_lack_the_preferred_host_name_are_reached_by_ip() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs valkey"]
 async fn a_hung_valkey_primary_concerns_only_its_keys_until_it_is_replaced() {
     let nodes = start_cluster(&valkey(), 4).await;
     // The only node that the address names is the one that hangs.
@@ -142,6 +147,7 @@ async fn a_hung_valkey_primary_concerns_only_its_keys_until_it_is_replaced() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_cluster_is_reached_with_tls() {
     let (certificates, bus) = (Certificates::new(), free_port().to_string());
     let options = ["--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-port", &bus];
@@ -165,6 +171,7 @@ async fn call_all(counts: Arc<dyn Counts>, allowed: Arc<Vec<AtomicU32>>, is_over
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs redis"]
 async fn a_cluster_keeps_its_limits_during_a_failover() {
     let mut nodes = start_cluster("redis-server", 4).await;
     let url = format!("redis+cluster://127.0.0.1:{},127.0.0.1:{}", nodes[1].port, nodes[2].port);

@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 #[tokio::test]
+#[ignore = "needs twemproxy"]
 async fn limits_hold_behind_a_proxy_that_shards() {
     let servers = [(); 3].map(|()| Server::start("redis-server", &[]));
     let proxy = Server::start_twemproxy(&servers);
@@ -24,6 +25,7 @@ async fn limits_hold_behind_a_proxy_that_shards() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn different_keys_are_joined_only_if_the_address_says_so() {
     let server = Server::start("redis-server", &[]);
     for (options, commands) in [("?", 4), ("?join_keys=true", 1)] {
@@ -36,6 +38,7 @@ async fn different_keys_are_joined_only_if_the_address_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs redis"]
 async fn the_calls_of_a_key_keep_their_order_when_the_script_is_lost() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "order", "100000/360d");
@@ -59,6 +62,7 @@ async fn the_calls_of_a_key_keep_their_order_when_the_script_is_lost() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_backlog_stays_in_the_process_and_is_not_sent_after_its_time() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "backlog", "1/360d");
@@ -77,6 +81,7 @@ async fn a_backlog_stays_in_the_process_and_is_not_sent_after_its_time() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_full_server_is_busy_and_still_refuses() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "full", "1/360d");

@@ -19,6 +19,7 @@ fn skipped(counts: &Arc<dyn Counts>) -> Option<String> {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn no_call_is_lost_to_a_connection_that_the_server_has_closed() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "closed", "100/360d");
@@ -29,6 +30,7 @@ async fn no_call_is_lost_to_a_connection_that_the_server_has_closed() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_lost_connection_is_one_failure_and_its_calls_are_not_repeated() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "lost", "100/360d");
@@ -44,6 +46,7 @@ async fn a_lost_connection_is_one_failure_and_its_calls_are_not_repeated() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_wrong_password_starts_the_skipping_and_an_answered_error_does_not() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&format!("redis://ada:secret@127.0.0.1:{}", server.port), "errors", "100/360d");
@@ -60,6 +63,7 @@ async fn a_wrong_password_starts_the_skipping_and_an_answered_error_does_not() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn an_answer_arrives_after_its_connection_was_replaced() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "late", "100/360d");
@@ -73,6 +77,7 @@ async fn an_answer_arrives_after_its_connection_was_replaced() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn connecting_goes_on_without_its_caller() {
     let server = Server::start("redis-server", &[]);
     let network = Network::start(&server).await;
@@ -90,6 +95,7 @@ async fn connecting_goes_on_without_its_caller() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_hung_login_does_not_hold_up_the_next() {
     let (old, new) = (Server::start("redis-server", &[]), Server::start("redis-server", &[]));
     let network = Network::start(&old).await;
@@ -101,6 +107,7 @@ async fn a_hung_login_does_not_hold_up_the_next() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_primary_that_became_a_replica_is_left_without_a_failed_call() {
     let (old, new) = (Server::start("redis-server", &[]), Server::start("redis-server", &[]));
     let network = Network::start(&old).await;
@@ -114,6 +121,7 @@ async fn a_primary_that_became_a_replica_is_left_without_a_failed_call() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn lasting_errors_cause_a_new_connection() {
     let old = Server::start("redis-server", &[]);
     old.run("ACL SETUSER default -hset");
@@ -130,6 +138,7 @@ async fn lasting_errors_cause_a_new_connection() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_dropped_store_leaves_no_socket_and_no_task() {
     let server = Server::start("redis-server", &[]);
     let sentinel = Server::start_sentinel("redis-server", &server);
@@ -144,6 +153,7 @@ async fn a_dropped_store_leaves_no_socket_and_no_task() {
 }
 
 #[test]
+#[ignore = "needs redis"]
 fn a_store_outlives_a_runtime() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "runtimes", "100/360d");

@@ -34,6 +34,7 @@ async fn assert_limited_locally(limiter: &Shared) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs redis"]
 async fn a_server_at_maxclients_is_busy_and_gets_few_connections() {
     let (bus, certificates) = (free_port().to_string(), Certificates::new());
     for (url, options) in [
@@ -60,6 +61,7 @@ async fn a_server_at_maxclients_is_busy_and_gets_few_connections() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs redis"]
 async fn a_hung_sentinel_does_not_hide_that_the_primary_is_full() {
     let (primary, hung) = (Server::start("redis-server", &[]), TcpListener::bind("127.0.0.1:0").unwrap());
     let sentinel = Server::start_sentinel("redis-server", &primary);
@@ -69,6 +71,7 @@ async fn a_hung_sentinel_does_not_hide_that_the_primary_is_full() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs redis"]
 async fn the_rejection_is_read_although_the_login_cannot_be_written() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("redis.sock").display().to_string();
@@ -80,6 +83,7 @@ async fn the_rejection_is_read_although_the_login_cannot_be_written() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs redis"]
 async fn a_server_that_runs_an_endless_script_is_busy() {
     let server = Server::start("redis-server", &["--lua-time-limit", "1"]);
     // With a database, the login is rejected instead of the calls.

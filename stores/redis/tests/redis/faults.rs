@@ -19,6 +19,7 @@ fn keys(server: &Server) -> Vec<String> {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn connections_and_limiters_share_exact_totals() {
     let server = Server::start("redis-server", &[]);
     for limit in ["500/360d", "bucket 500 + 1/day", "sliding 500/hour", "500/360d; sliding 600/day"] {
@@ -43,6 +44,7 @@ async fn connections_and_limiters_share_exact_totals() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_deleted_or_foreign_value_counts_as_a_new_key() {
     let server = Server::start("redis-server", &[]);
     for limit in ["2/360d", "bucket 2 + 1/hour", "sliding 2/hour"] {
@@ -74,6 +76,7 @@ async fn a_deleted_or_foreign_value_counts_as_a_new_key() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn every_key_expires_and_reset_and_clear_delete_them() {
     let server = Server::start("redis-server", &[]);
     let redis = Redis::new(&server.url()).unwrap();
@@ -106,6 +109,7 @@ async fn every_key_expires_and_reset_and_clear_delete_them() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_store_starts_before_its_server_and_survives_a_restart() {
     let port = free_port();
     let counts = open(&format!("redis://127.0.0.1:{port}"), "early", "2/360d");
@@ -120,6 +124,7 @@ async fn a_store_starts_before_its_server_and_survives_a_restart() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn users_without_rights_for_scripts_can_use_eval() {
     let server = Server::start("redis-server", &[]);
     server.run("ACL SETUSER noscript on >secret ~* +@all -script");

@@ -33,6 +33,7 @@ async fn start_with(fixture: &str) -> Server {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn blocks_and_use_above_the_limit_are_read() {
     let server = start_with(BLOCKED).await;
     let counts = open(&server.url(), "login", LIMIT);
@@ -49,6 +50,7 @@ async fn blocks_and_use_above_the_limit_are_read() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn counts_of_version_1_are_read() {
     let server = start_with(FIXTURE).await;
     let counts = open(&server.url(), "login", LIMIT);
@@ -59,6 +61,7 @@ async fn counts_of_version_1_are_read() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn calendar_and_stepped_windows_are_read() {
     let server = start_with(CALENDAR).await;
     let backend = TextClient::new([&server]).open("login", CALENDAR_LIMIT);
@@ -70,6 +73,7 @@ async fn calendar_and_stepped_windows_are_read() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_log_with_empty_chunks_that_skip_others_is_read() {
     let server = start_with(REFUNDED).await;
     let (counts, key, now_ms) =
@@ -84,7 +88,7 @@ async fn a_log_with_empty_chunks_that_skip_others_is_read() {
 }
 
 #[tokio::test]
-#[ignore = "writes the file for the test above; only for a new version of the format"]
+#[ignore = "manual: writes the file for the test above; only for a new version of the format"]
 async fn write_fixture() {
     let server = Server::start("redis-server", &[]);
     let (counts, mut grants) = (open(&server.url(), "login", "sliding 300/hour"), Vec::new());
@@ -109,6 +113,7 @@ async fn write_fixture() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_log_whose_refunds_left_many_empty_chunks_is_not_taken_for_damage() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "leases", "sliding 100/day");

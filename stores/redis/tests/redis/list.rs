@@ -52,16 +52,19 @@ async fn a_cluster_reads_whole_pages(program: &str) {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_redis_cluster_reads_whole_pages() {
     a_cluster_reads_whole_pages("redis-server").await;
 }
 
 #[tokio::test]
+#[ignore = "needs valkey"]
 async fn a_valkey_cluster_reads_whole_pages() {
     a_cluster_reads_whole_pages(&valkey()).await;
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn keys_are_read_one_by_one_if_a_page_is_rejected() {
     let server = Server::start("redis-server", &[]);
     fill(&server.url()).await;
@@ -94,6 +97,7 @@ fn start_proxy(owner: &Server, other: &Server) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn keys_are_read_one_by_one_if_a_page_reaches_another_shard() {
     let [owner, other] = [(); 2].map(|()| Server::start("redis-server", &[]));
     fill(&owner.url()).await;

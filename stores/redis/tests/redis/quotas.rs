@@ -15,6 +15,7 @@ const TIMES: Times = Times { at_ms: None, deadline_ms: 1000, send_until_ms: u64:
 const DAY_MS: u64 = 86_400_000;
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn calls_are_joined_only_if_their_limits_are_equal() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "plans", "sliding 5/day");
@@ -25,6 +26,7 @@ async fn calls_are_joined_only_if_their_limits_are_equal() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn joined_charges_and_blocks_reach_each_key() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&(server.url() + "?join_keys=true"), "joined", "sliding 10/day");
@@ -39,6 +41,7 @@ async fn joined_charges_and_blocks_reach_each_key() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_key_stays_until_its_block_and_its_debt_are_over() {
     let (server, key) = (Server::start("redis-server", &[]), "ada".as_key());
     let block = Operation::Block { key, for_ms: DAY_MS };
@@ -62,6 +65,7 @@ async fn a_key_stays_until_its_block_and_its_debt_are_over() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_view_of_a_limit_of_0_finds_its_server_again() {
     let port = free_port();
     let (redis, closed) = (Redis::new(&format!("redis://127.0.0.1:{port}")).unwrap(), policies("0/day"));
@@ -78,6 +82,7 @@ async fn a_view_of_a_limit_of_0_finds_its_server_again() {
 }
 
 #[test]
+#[ignore = "needs redis"]
 fn a_store_that_delegates_open_keeps_all_features_and_its_description() {
     #[derive(Debug)]
     struct Prefixed(Redis);

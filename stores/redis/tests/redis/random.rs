@@ -131,11 +131,13 @@ async fn compare_all(program: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs redis"]
 async fn redis_answers_random_calls_as_core() {
     compare_all("redis-server").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs valkey"]
 async fn valkey_answers_random_calls_as_core() {
     compare_all(&valkey()).await;
 }

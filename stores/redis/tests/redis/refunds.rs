@@ -10,6 +10,7 @@ const START_MS: u64 = 1_767_225_600_000;
 const GRANTS: usize = 6400;
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_refund_reads_few_chunks_in_any_order() {
     let server = Server::start("redis-server", &[]);
     // The first and the last grant stay, so the emptied chunks stay between them.

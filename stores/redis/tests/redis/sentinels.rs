@@ -18,6 +18,7 @@ async fn start(program: &str) -> [Server; 3] {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_planned_failover_is_followed_while_the_old_primary_still_answers() {
     let [old, new, sentinel] = start("redis-server").await;
     // Now the Sentinel can neither make it a replica nor end its connections.
@@ -40,6 +41,7 @@ async fn a_planned_failover_is_followed_while_the_old_primary_still_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs valkey"]
 async fn a_hung_valkey_primary_is_left_although_two_sentinels_are_gone() {
     let [old, new, sentinel] = start(&valkey()).await;
     let hung = Server::start("redis-server", &[]);
@@ -56,6 +58,7 @@ async fn a_hung_valkey_primary_is_left_although_two_sentinels_are_gone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs redis"]
 async fn sentinels_that_name_a_replica_or_a_hung_server_are_passed_over() {
     let [primary, hung] = [(); 2].map(|()| Server::start("redis-server", &[]));
     let replica = Server::start("redis-server", &["--replicaof", "127.0.0.1", &free_port().to_string()]);
@@ -67,6 +70,7 @@ async fn sentinels_that_name_a_replica_or_a_hung_server_are_passed_over() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn polling_a_sentinel_does_not_reconnect_to_the_primary() {
     let primary = Server::start("redis-server", &[]);
     let sentinel = Server::start_sentinel("redis-server", &primary);
@@ -79,6 +83,7 @@ async fn polling_a_sentinel_does_not_reconnect_to_the_primary() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn an_unknown_service_is_named() {
     let primary = Server::start("redis-server", &[]);
     let sentinel = Server::start_sentinel("redis-server", &primary);

@@ -9,6 +9,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs redis"]
 async fn late_permits_of_refused_calls_are_given_back() {
     let server = Server::start("redis-server", &[]);
     let options = SharedOptions::new().on_store_error(OnStoreError::Deny);
@@ -25,6 +26,7 @@ async fn late_permits_of_refused_calls_are_given_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs redis"]
 async fn a_hung_server_is_left_when_its_address_leads_to_another() {
     let (old, new) = (Server::start("redis-server", &[]), Server::start("redis-server", &[]));
     let network = Network::start(&old).await;
@@ -37,6 +39,7 @@ async fn a_hung_server_is_left_when_its_address_leads_to_another() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_probe_does_not_go_to_the_connection_that_has_timed_out() {
     let server = Server::start("redis-server", &[]);
     let network = Network::start(&server).await;
@@ -55,6 +58,7 @@ async fn a_probe_does_not_go_to_the_connection_that_has_timed_out() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn only_a_write_shows_that_a_read_only_server_works_again() {
     let (server, (warn, warnings)) = (Server::start("redis-server", &[]), mpsc::channel());
     let options = SharedOptions::new().on_warning(move |text| warn.send(text.ends_with("works again")).unwrap());
@@ -70,6 +74,7 @@ async fn only_a_write_shows_that_a_read_only_server_works_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs redis"]
 async fn sparse_calls_to_a_slow_server_with_a_login_fail_open_only_once() {
     let server = Server::start("redis-server", &[]);
     let network = Network::start(&server).await;
@@ -85,6 +90,7 @@ async fn sparse_calls_to_a_slow_server_with_a_login_fail_open_only_once() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn recovery_is_reported_if_no_sentinel_was_reachable_at_the_start() {
     let (server, (warn, warnings)) = (Server::start("redis-server", &[]), mpsc::channel());
     let (sentinel, network) = (Server::start_sentinel("redis-server", &server), Network::start(&server).await);

@@ -37,16 +37,19 @@ async fn a_cluster_has_the_same_counts_and_is_cleared(program: &str) {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_redis_cluster_has_the_same_counts_and_is_cleared() {
     a_cluster_has_the_same_counts_and_is_cleared("redis-server").await;
 }
 
 #[tokio::test]
+#[ignore = "needs valkey"]
 async fn a_valkey_cluster_has_the_same_counts_and_is_cleared() {
     a_cluster_has_the_same_counts_and_is_cleared(&valkey()).await;
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_prefix_of_the_client_separates_counts() {
     let server = Server::start("redis-server", &[]);
     let [first, second] = ["rl1:[a]*:", "rl1:ab:"].map(|prefix| {
@@ -64,6 +67,7 @@ async fn a_prefix_of_the_client_separates_counts() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_call_is_sent_again_only_if_the_script_did_not_run() {
     let server = Server::start("redis-server", &[]);
     let backend = TextClient::new([&server]).open("login", LIMIT);
@@ -82,6 +86,7 @@ async fn a_call_is_sent_again_only_if_the_script_did_not_run() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn the_capacity_and_quota_errors_of_upstash_and_dragonfly_are_exhaustion() {
     let server = Server::start("redis-server", &[]);
     for (error, is_exhausted) in [
@@ -104,6 +109,7 @@ async fn the_capacity_and_quota_errors_of_upstash_and_dragonfly_are_exhaustion()
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn an_answer_of_another_form_is_an_error() {
     let server = Server::start("redis-server", &[]);
     for answer in ["OK", "ok 1 0", "ok 0 0 0", "ok 1 0 0 0", "ok 33 0 0"] {
@@ -116,6 +122,7 @@ async fn an_answer_of_another_form_is_an_error() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_limiter_gets_ready_and_waits_also_without_struct() {
     let (server, limit) = (Server::start("redis-server", &[]), "sliding 1/100ms");
     let backend = TextClient::new([&server]).without_struct().open("login", limit);

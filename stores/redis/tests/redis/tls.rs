@@ -53,6 +53,7 @@ impl Certificates {
 }
 
 #[tokio::test]
+#[ignore = "needs valkey"]
 async fn the_certificate_of_a_valkey_server_is_checked() {
     let (ours, other) = (Certificates::new(), Certificates::new());
     let (_server, port) = ours.serve(&valkey(), &["--tls-auth-clients", "no"]);
@@ -68,6 +69,7 @@ async fn the_certificate_of_a_valkey_server_is_checked() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn renewed_certificates_are_used() {
     let certificates = Certificates::new();
     let (server, port) = certificates.serve("redis-server", &[]);
@@ -82,6 +84,7 @@ async fn renewed_certificates_are_used() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
 async fn a_server_without_tls_is_named_as_the_likely_cause() {
     let server = Server::start("redis-server", &[]);
     let errors = ["rediss", "rediss+cluster"].map(|scheme| {

@@ -130,6 +130,7 @@ fn every_vector_holds(kind: Kind) {
 for_stores!(every_vector_holds);
 
 #[test]
+#[ignore = "needs valkey"]
 fn every_vector_holds_in_valkey() {
     every_vector_holds(Kind::Valkey);
 }

@@ -42,6 +42,7 @@ fn a_cluster_goes_on_without_the_process_that_decided() {
 }
 
 #[test]
+#[ignore = "needs redis"]
 fn a_failed_server_is_reported_until_it_works_again() {
     for (signal, cause) in [("-STOP", "no answer"), ("-KILL", "refused")] {
         let mut store = Store::start(Kind::Redis);
@@ -70,6 +71,7 @@ fn a_failed_server_is_reported_until_it_works_again() {
 }
 
 #[test]
+#[ignore = "needs redis"]
 fn a_refund_goes_to_who_decided() {
     let mut store = Store::start(Kind::Redis);
     let options = store.options();
@@ -88,6 +90,7 @@ fn a_refund_goes_to_who_decided() {
 }
 
 #[test]
+#[ignore = "needs redis"]
 fn consume_all_is_paced_by_every_part_in_an_outage() {
     let mut store = Store::start(Kind::Redis);
     let (requests, tokens) = (store.open("bucket 600/hour"), store.open("bucket 60000/day"));
@@ -98,6 +101,7 @@ fn consume_all_is_paced_by_every_part_in_an_outage() {
 }
 
 #[test]
+#[ignore = "needs redis"]
 fn lockouts_and_blocks_hold_in_the_fallback() {
     let mut store = Store::start(Kind::Redis);
     let handle =

@@ -43,7 +43,7 @@ fn a_store_far_away_holds_its_limit(kind: Kind) {
         burst(&store, 1);
     }
 }
-for_stores!(a_store_far_away_holds_its_limit: redis, cluster, postgres, pgbouncer);
+for_stores!(a_store_far_away_holds_its_limit: redis, cluster = "slow", postgres, pgbouncer);
 
 fn free_permits_do_not_wait_for_each_other(kind: Kind) {
     let store = Store::start_away(kind, 80);
@@ -73,10 +73,7 @@ fn the_first_calls_of_new_processes_are_counted(kind: Kind) {
     assert!(failed == 0 && (busy == 0 || kind == Kind::Cluster), "{busy} busy, {failed} failed");
     assert!((5..=5 + busy).contains(&allowed), "{allowed} allowed, {busy} busy");
 }
-#[cfg(target_os = "linux")]
 for_stores!(the_first_calls_of_new_processes_are_counted: folder, redis, cluster, postgres, pgbouncer);
-#[cfg(not(target_os = "linux"))]
-for_stores!(the_first_calls_of_new_processes_are_counted: redis, cluster, postgres, pgbouncer);
 
 fn many_keys_keep_their_order(kind: Kind) {
     let store = Store::start(kind);

@@ -5,6 +5,7 @@
 
 mod decisions;
 mod failures;
+mod flaws;
 mod handles;
 mod load;
 mod proxy;
@@ -12,30 +13,39 @@ mod quota_vectors;
 mod quotas;
 mod several;
 mod store;
-#[path = "../../../../core/tests/subject/mod.rs"]
+#[path = "../../../../core/tests/api/subject.rs"]
 mod subject;
 mod taking;
 mod usage;
 mod waiting;
 mod warnings;
 
-/// Runs a function of a [`store::Kind`] as one test for each store that is named.
+/// Runs a function of a [`store::Kind`] as one test for each store that is named, or for all.
+///
+/// A store's test is ignored if it needs a server. `cluster = "slow"` ignores it for another reason.
 macro_rules! for_stores {
-    ($test:ident: $($store:ident),+) => {
+    ($test:ident) => {
+        crate::for_stores!($test: memory, folder, redis, cluster, postgres, pgbouncer);
+    };
+    ($test:ident: $($store:ident $(= $reason:literal)?),+) => {
         mod $test {
-            $(
-                #[test]
-                fn $store() {
-                    super::$test(crate::store::Kind::named(stringify!($store)));
-                }
-            )+
+            $(crate::for_stores!(@one $test $store $($reason)?);)+
         }
     };
-    ($test:ident) => {
+    (@one $test:ident redis) => { crate::for_stores!(@one $test redis "needs redis"); };
+    (@one $test:ident postgres) => { crate::for_stores!(@one $test postgres "needs postgres"); };
+    (@one $test:ident pgbouncer) => { crate::for_stores!(@one $test pgbouncer "needs pgbouncer"); };
+    (@one $test:ident folder $($reason:literal)?) => {
         #[cfg(target_os = "linux")]
-        crate::for_stores!($test: memory, folder, redis, cluster, postgres, pgbouncer);
-        #[cfg(not(target_os = "linux"))]
-        crate::for_stores!($test: memory, redis, cluster, postgres, pgbouncer);
+        crate::for_stores!(@define $test folder $($reason)?);
+    };
+    (@one $($rest:tt)+) => { crate::for_stores!(@define $($rest)+); };
+    (@define $test:ident $store:ident $($reason:literal)?) => {
+        #[test]
+        $(#[ignore = $reason])?
+        fn $store() {
+            super::$test(crate::store::Kind::named(stringify!($store)));
+        }
     };
 }
 use for_stores;

@@ -57,6 +57,7 @@ fn every_world_holds(kind: Kind) {
 for_stores!(every_world_holds);
 
 #[test]
+#[ignore = "needs valkey"]
 fn every_world_holds_in_valkey() {
     every_world_holds(Kind::Valkey);
 }

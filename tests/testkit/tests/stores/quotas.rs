@@ -102,6 +102,7 @@ fn checks_lock_out_and_waiters_do_not(kind: Kind) {
 for_stores!(checks_lock_out_and_waiters_do_not);
 
 #[test]
+#[ignore = "needs redis"]
 fn without_the_store_the_local_limiter_keeps_views_costs_and_blocks() {
     let mut store = Store::start(Kind::Redis);
     let handle = open(&store.options().on_store_error(OnStoreError::Local).lockout_ms(9 * HOUR_MS), "sliding 5/hour");
@@ -117,6 +118,7 @@ fn without_the_store_the_local_limiter_keeps_views_costs_and_blocks() {
 }
 
 #[test]
+#[ignore = "needs redis"]
 fn charges_and_blocks_that_miss_the_store_reach_the_fallback_and_blocks_are_resent() {
     for rule in [OnStoreError::Allow, OnStoreError::Deny] {
         let mut store = Store::start(Kind::Redis);

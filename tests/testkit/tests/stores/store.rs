@@ -154,7 +154,7 @@ impl Process {
     pub(crate) fn checking(address: &str, checks: u32) -> (Process, [u64; 3]) {
         // It runs the current test, up to `serve_if_asked`.
         let mut command = Command::new(env::current_exe().unwrap());
-        command.args(["--exact", thread::current().name().unwrap(), "--nocapture"]);
+        command.args(["--exact", thread::current().name().unwrap(), "--include-ignored", "--nocapture"]);
         command.env("STORE_SUITE", format!("{checks} {address}")).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = Process(command.spawn().unwrap());
         let mut lines = BufReader::new(process.0.stdout.as_mut().unwrap()).lines().map(Result::unwrap);

@@ -56,7 +56,8 @@ fn taking_raises_remaining_in_no_view(kind: Kind) {
         }
     }
 }
-for_stores!(taking_raises_remaining_in_no_view);
+for_stores!(taking_raises_remaining_in_no_view:
+    memory, folder, redis = "slow, needs redis", cluster = "slow", postgres, pgbouncer);
 
 fn ten_days_of_charges_count_at_most_a_64th_too_long(kind: Kind) {
     let store = Store::start(kind);
@@ -71,4 +72,5 @@ fn ten_days_of_charges_count_at_most_a_64th_too_long(kind: Kind) {
         }
     }
 }
-for_stores!(ten_days_of_charges_count_at_most_a_64th_too_long);
+for_stores!(ten_days_of_charges_count_at_most_a_64th_too_long:
+    memory, folder, redis = "slow, needs redis", cluster = "slow", postgres, pgbouncer);

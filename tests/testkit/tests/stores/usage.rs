@@ -50,6 +50,7 @@ fn usage_stores_nothing(kind: Kind) {
 for_stores!(usage_stores_nothing);
 
 #[test]
+#[ignore = "needs redis"]
 fn usage_of_a_paused_or_dead_server_is_an_error() {
     for signal in ["-STOP", "-KILL"] {
         let store = Store::start(Kind::Redis);

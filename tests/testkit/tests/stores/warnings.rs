@@ -29,10 +29,7 @@ fn the_first_saturated_decision_warns(kind: Kind) {
         assert_eq!(store.warnings("")[index..], [expected]);
     }
 }
-#[cfg(target_os = "linux")]
 for_stores!(the_first_saturated_decision_warns: memory, folder);
-#[cfg(not(target_os = "linux"))]
-for_stores!(the_first_saturated_decision_warns: memory);
 
 #[test]
 fn a_limiter_without_a_store_warns_once_a_minute() {
@@ -51,6 +48,7 @@ fn a_limiter_without_a_store_warns_once_a_minute() {
 }
 
 #[test]
+#[ignore = "needs redis"]
 fn a_full_fallback_warns() {
     let mut store = Store::start(Kind::Redis);
     store.server = None;

@@ -7,7 +7,7 @@ mod network;
 mod quotas;
 mod rules;
 mod simulation;
-#[path = "../../../../../core/tests/subject/mod.rs"]
+#[path = "../../../../../core/tests/api/subject.rs"]
 mod subject;
 mod sweeps;
 mod vectors;

@@ -1,0 +1,62 @@
+// The build's own rules. The check-*.mjs files test whole builds, and publishing, before a release.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { here } from "../../build/platforms.mjs";
+import { node } from "../../build/system.mjs";
+import { packed } from "../archives.mjs";
+
+const scratch = mkdtempSync(join(tmpdir(), "ratelimit-build-"));
+after(() => rmSync(scratch, { recursive: true }));
+
+const read = (...path) => JSON.parse(readFileSync(join(...path, "package.json"), "utf8"));
+
+/** Runs the build with only these shell scripts on the PATH, and returns what it printed before it failed. */
+function failure(args, programs) {
+  const PATH = programs === undefined ? process.env.PATH : mkdtempSync(join(scratch, "bin-"));
+  for (const [name, script] of Object.entries(programs ?? {})) writeFileSync(join(PATH, name), `#!/bin/sh\n${script}`, { mode: 0o755 });
+  const env = { PATH, CARGO_TARGET_DIR: scratch };
+  const { status, stderr } = spawnSync(process.execPath, [join(node, "build/main.mjs"), ...args], { env, encoding: "utf8" });
+  assert.equal(status, 1, stderr);
+  assert.doesNotMatch(stderr, /^\s+at /m, "no stack trace");
+  return stderr;
+}
+
+test("without Rust the build says where to get it", () => {
+  assert.match(failure(["archive", scratch], {}), /needs Rust.*rustup\.rs/);
+});
+
+test("a missing target is added with rustup, or named", () => {
+  const rustc = `echo ${scratch}/added`;
+  assert.match(failure(["wasi"], { rustc }), /Run `rustup target add wasm32-wasip1`/);
+  const rustup = `[ "$*" = "target add wasm32-wasip1" ] && : >${scratch}/added`;
+  assert.match(failure(["wasi"], { rustc, rustup, cargo: "exit 7" }), /cargo rustc .* exit status 7/);
+});
+
+test("an addon for musl is linked dynamically", () => {
+  const programs = { rustc: "echo /", cargo: 'echo "$RUSTFLAGS" >&2; exit 1' };
+  assert.match(failure(["addon", join(scratch, "addon"), "--target", "x86_64-unknown-linux-musl"], programs), /target-feature=-crt-static/);
+});
+
+test("an unknown target, or a directory that has files, is an error", () => {
+  writeFileSync(join(scratch, "mine"), "");
+  for (const command of ["addon", "package"]) assert.match(failure([command, scratch], {}), /must be new or empty/);
+  assert.match(failure(["archive", scratch, "--target", "arm64"], {}), /--target is "arm64", must be/);
+});
+
+test("an addon that needs a newer glibc is not released", { skip: here.libc !== "glibc" }, () => {
+  const args = ["addon", join(scratch, "addon"), "--addon", join(packed, "addon-here/ratelimit.node")];
+  assert.match(failure(args), /must load with glibc 2\.17, but uses \w+@GLIBC_2\.\d\d/);
+});
+
+test("the published package builds nothing", () => {
+  assert.equal(read(packed, "package").scripts, undefined);
+});
+
+test("users build with the versions of the tools that the tests build with", () => {
+  const tested = read(node, "test").dependencies;
+  for (const [name, version] of Object.entries(read(node, "build").dependencies)) assert.equal(version, tested[name], name);
+});

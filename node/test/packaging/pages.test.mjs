@@ -1,0 +1,121 @@
+// Runs the JavaScript of the pages without frameworks. Each page is one program in a project with this package and the
+// libraries that it integrates with.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, test as anyTest } from "node:test";
+import { transformSync } from "esbuild";
+import { blocksOf, pagesOf, programOf } from "../pages.mjs";
+import { modules, project } from "../project.mjs";
+import { freePort, startRedis } from "../redis.mjs";
+
+const skip = process.platform !== "linux" && "NOT RUN: the manual's file store needs Linux";
+const test = (name, body) => anyTest(name, { skip }, body);
+
+const root = join(import.meta.dirname, "../../..");
+
+const redis = await startRedis();
+after(() => redis.server.kill("SIGKILL"));
+const ports = { "127.0.0.1:6379": redis.url.replace("redis://", ""), "127.0.0.1:7946": `127.0.0.1:${await freePort()}` };
+
+/** Replaces the addresses of a page by those of servers that this test has started. */
+function withPorts(text) {
+  return Object.entries(ports).reduce((text, [shown, used]) => text.replaceAll(shown, used), text);
+}
+
+const KEEP_IMPORTS = { compilerOptions: { verbatimModuleSyntax: true } };
+const program = (text) => transformSync(programOf(blocksOf(text)), { loader: "ts", tsconfigRaw: KEEP_IMPORTS }).code;
+
+/** Returns the examples in doc comments. Each is a program. */
+function documented(source) {
+  const matches = [...source.matchAll(/^ *\* ```js\n(.*?)^ *\* ```$/gms)];
+  const blocks = matches.map(([, block]) => block.replace(/^ *\* ?/gm, ""));
+  const all = "Limiter, ManualClock, fixedWindow, onWarning, shared, slidingWindow, tokenBucket";
+  const before = `import assert from "node:assert/strict"; import { ${all} } from "ratelimit-rs"; const log = [];`;
+  return blocks.map((block) => `${before}\n${block}`);
+}
+
+const sdks = join(import.meta.dirname, "node_modules");
+const folder = join(sdks, ".pages");
+mkdirSync(folder, { recursive: true });
+after(() => rmSync(folder, { recursive: true, force: true }));
+
+const { node, folder: installed } = await project({});
+for (const name of ["prom-client", "@prometheus-io", "@opentelemetry"]) symlinkSync(join(modules, name), join(installed, "node_modules", name));
+for (const name of ["@anthropic-ai", "openai"]) symlinkSync(join(sdks, name), join(installed, "node_modules", name));
+const run = (text) => node("--input-type=module", "--eval", text);
+
+test("the JavaScript of every page runs", async () => {
+  const pages = pagesOf("plain");
+  for (const { text } of pages) await run(program(withPorts(text)));
+  for (const page of ["docs/languages/javascript.md", "node/README.md", "node/usage-rules.md"]) {
+    assert.ok(pages.some(({ name }) => name === page), `${page} has an example`);
+  }
+});
+
+const TYPED = `
+  import express from "express";
+  import Fastify from "fastify";
+  import { Hono } from "hono";
+  import Koa from "koa";
+  import { Limiter } from "ratelimit-rs";
+  import { byHeader, byIp, decisions, rateLimit, type Decision } from "ratelimit-rs/express";
+  import fastifyLimit from "ratelimit-rs/fastify";
+  import { rateLimit as fetchLimit } from "ratelimit-rs/fetch";
+  import { rateLimit as honoLimit } from "ratelimit-rs/hono";
+  import { rateLimit as koaLimit } from "ratelimit-rs/koa";
+  import { rateLimit as nextLimit } from "ratelimit-rs/next";
+
+  const app = express();
+  app.use(rateLimit("1/s"), rateLimit(new Limiter("1/s"), { key: [byIp(), byHeader("x-key"), (request) => request.ip] }));
+  app.use(rateLimit((request) => (request.secure ? new Limiter("1/s") : null), { cost: async (request) => request.url.length }));
+  app.use(rateLimit({ windowMs: 1000, limit: 5, standardHeaders: "draft-8", legacyHeaders: false, keyGenerator: (request) => request.ip }));
+  app.use(rateLimit("1/s", { onDenied: (_, response, decision: Decision) => response.json(decision.remaining) }));
+  app.use(rateLimit({ max: async (request) => request.url.length, standardHeaders: true, message: (request) => request.url }));
+  app.use(rateLimit({ limit: 5, handler: (_, response, next, options) => response.status(options.statusCode).send(options.message) }));
+  app.use(rateLimit((request) => (request.secure ? "1/s" : { limit: "2/s", cost: 2 }), { key: (request) => request.socket.localPort ?? byIp() }));
+  app.use(rateLimit("1/s", { name: "a", store: process.env.STORE, refundIf: async (status, request) => request.secure }));
+  app.get("/", (request) => decisions(request)[0]?.remaining.toFixed());
+  // @ts-expect-error an unknown option
+  rateLimit("1/s", { mesage: "slow down" });
+  // @ts-expect-error an unknown value
+  rateLimit("1/s", { fields: "draft-7" });
+  const server = Fastify();
+  await server.register(fastifyLimit, { limit: "1/s", skip: (request) => request.is404 });
+  server.get("/", { config: { rateLimit: { limit: "1/s", hook: "preHandler", key: (request) => request.ip } } }, async () => "hello");
+  server.get("/health", { config: { rateLimit: false } }, async () => "hello");
+  new Koa().use(koaLimit("1/s", { skip: (context) => context.secure }));
+  new Hono().use(honoLimit("1/s", { onDenied: (context) => context.json("slow down") }));
+  const env = fetchLimit<{ readonly plan: string }>("1/s", { key: (_, env) => env.plan });
+  const handler: (request: Request, env: { plan: string }) => Promise<Response> = env((request, env: { plan: string }) => new Response(request.url + env.plan));
+  const middleware = nextLimit("1/s", { key: (request) => request.nextUrl.host })();
+  console.log(handler, middleware);
+`;
+
+test("strict TypeScript accepts the types of every middleware", () => compile("typed.mts", TYPED));
+
+test("strict TypeScript accepts the pacing guide", () => {
+  compile("pacing.mts", programOf(blocksOf(readFileSync(join(root, "docs/guides/pacing.md"), "utf8"))));
+});
+
+/** Checks the types of a program that uses these frameworks. */
+function compile(name, text) {
+  const file = join(folder, name);
+  writeFileSync(file, text);
+  const flags = ["--noEmit", "--strict", "--exactOptionalPropertyTypes", "--skipLibCheck", "--module", "nodenext",
+    "--target", "es2022", "--lib", "es2022,dom", "--types", "node", "--experimentalDecorators", "--ignoreConfig"];
+  execFileSync(process.execPath, [join(modules, "typescript/bin/tsc"), ...flags, file], { stdio: ["ignore", "inherit", "inherit"] });
+}
+
+test("the examples in doc comments run", async () => {
+  const sources = ["clock", "limiter", "policy", "shared", "warning"].map((name) => join(root, "node/src", `${name}.ts`));
+  const programs = sources.flatMap((source) => documented(readFileSync(source, "utf8")));
+  assert.ok(programs.length >= 6, `${programs.length} examples`);
+  await Promise.all(programs.map(run));
+});
+
+test("an example with a wrong assertion fails", async () => {
+  const page = "```js\nimport assert from \"node:assert/strict\";\nassert.equal(1, 2);\n```\n";
+  await assert.rejects(run(program(page)), /AssertionError/);
+});

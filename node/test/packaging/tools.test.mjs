@@ -1,0 +1,172 @@
+// The packed package with a limit in Redis: in bundles for servers, and in the tests of an application.
+import assert from "node:assert/strict";
+import { build as esbuild } from "esbuild";
+import { execFile } from "node:child_process";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { promisify } from "node:util";
+import webpack from "webpack";
+import { here, platformName } from "../../build/platforms.mjs";
+import { archives, modules, project } from "../project.mjs";
+import { startRedis } from "../redis.mjs";
+import { packed } from "../archives.mjs";
+
+const redis = await startRedis();
+after(() => redis.server.kill());
+
+/** Prints the status of one request. Only the first of a name is allowed, in whatever process. */
+const service = (store, end = "") => `
+  import { rateLimit } from "ratelimit-rs/fetch";
+  const limited = rateLimit("sliding 1/day", { name: process.argv[2], store: ${store}, key: () => "ada" });
+  limited(() => new Response())(new Request("http://site/")).then(({ status }) => { console.log(status); ${end} });
+`;
+
+const JEST_FILE = `
+  const { Limiter, shared } = require("ratelimit-rs");
+  const inRedis = (limit) => shared(limit, { name: require("node:path").basename(__filename), store: "${redis.url}" });
+  afterEach(() => jest.useRealTimers());
+
+  test("Redis answers, also under fake timers", async () => {
+    const limiter = inRedis("sliding 2/day");
+    expect(await limiter.check(Buffer.from("ada"))).toMatchObject({ allowed: true, remaining: 1 });
+    jest.useFakeTimers();
+    expect(await limiter.check("ada")).toMatchObject({ allowed: true, remaining: 0 });
+  });
+
+  test("errors are errors of this file", async () => {
+    expect(() => new Limiter("often")).toThrow(Error);
+    await expect(inRedis("1/day").check("ada", 0)).rejects.toBeInstanceOf(Error);
+  });
+
+  test("fake timers end a wait of an hour", async () => {
+    jest.useFakeTimers();
+    const limiter = new Limiter("sliding 1/hour", { clock: () => Date.now() });
+    limiter.check("ada");
+    const waited = limiter.consume("ada", { timeoutMs: Infinity });
+    await jest.advanceTimersByTimeAsync(3_600_001);
+    expect(await waited).toMatchObject({ allowed: true });
+  });
+
+  test("a wait that was left under fake timers does not hold up later ones", async () => {
+    jest.useFakeTimers();
+    const left = new Limiter("sliding 1/20ms");
+    for (let call = 0; call < 3; call++) left.consume("ada", { timeoutMs: Infinity });
+    await jest.advanceTimersByTimeAsync(0);
+    jest.useRealTimers();
+    for (const limiter of [new Limiter("sliding 1/50ms"), inRedis("sliding 1/50ms")]) {
+      await limiter.check("ada");
+      expect(await limiter.consume("ada", { timeoutMs: 10_000 })).toMatchObject({ allowed: true });
+    }
+  });
+`;
+
+const { folder, node } = await project({
+  "address.mjs": service(`"${redis.url}"`),
+  "client.mjs": `import { Redis } from "ioredis";
+    import { redisThrough } from "ratelimit-rs";
+    const client = new Redis("${redis.url}");
+    ${service("redisThrough((args) => client.call(...args))", "client.disconnect();")}`,
+  "a.test.js": JEST_FILE, "b.test.js": JEST_FILE, "c.test.js": JEST_FILE,
+});
+
+const withEsbuild = (entry, options) => (path) => esbuild({
+  entryPoints: [join(folder, entry)], outfile: join(path, "main.js"), bundle: true, platform: "node", nodePaths: [modules],
+  ...options,
+});
+
+const withWebpack = (entry, options) => async (path) => {
+  const stats = await promisify(webpack)({
+    context: folder, entry: `./${entry}`, mode: "production", target: "node", output: { path }, ...options,
+    resolveLoader: { modules: [join(import.meta.dirname, "node_modules")] }, optimization: { minimize: false },
+  });
+  assert.equal(stats.hasErrors(), false, stats.toString());
+};
+
+/** Bundles into a folder that has no packages, and returns the function that runs the bundle. */
+async function deploy(context, bundle) {
+  const cwd = mkdtempSync(join(tmpdir(), "ratelimit-deployed-"));
+  context.after(() => rmSync(cwd, { recursive: true }));
+  await bundle(cwd);
+  return async () => (await promisify(execFile)(process.execPath, ["main.js", context.name], { cwd })).stdout;
+}
+
+for (const [name, bundle] of Object.entries({
+  "esbuild with the addon": withEsbuild("address.mjs", { loader: { ".node": "copy" }, conditions: ["ratelimit-addon"] }),
+  "webpack with the addon": withWebpack("address.mjs", {
+    module: { rules: [{ test: /\.node$/, loader: "node-loader" }] }, resolve: { conditionNames: ["ratelimit-addon", "..."] },
+  }),
+  "webpack with a copy of the addon beside it": async (path) => {
+    await withWebpack("address.mjs")(path);
+    cpSync(join(packed, "addon-here/ratelimit.node"), join(path, "ratelimit.node"));
+  },
+  "esbuild with the output of ratelimit-rs-copy": async (path) => {
+    await withEsbuild("address.mjs")(path);
+    await node("node_modules/.bin/ratelimit-rs-copy", path);
+  },
+  "esbuild with redisThrough": withEsbuild("client.mjs"),
+})) {
+  test(`a bundle of ${name} counts in Redis`, async (context) => {
+    const run = await deploy(context, bundle);
+    assert.deepEqual([await run(), await run()], ["200\n", "429\n"]);
+  });
+}
+
+for (const [name, bundle] of Object.entries({ esbuild: withEsbuild("address.mjs"), webpack: withWebpack("address.mjs") })) {
+  test(`a bundle of ${name} without the addon does not start, and says what to do`, async (context) => {
+    await assert.rejects(await deploy(context, bundle), ({ stderr }) => {
+      const [message] = /^\w*Error.*/m.exec(stderr);
+      for (const advice of [/addon/, /external|\.node/, /redisThrough/]) assert.match(message, advice);
+      return true;
+    });
+  });
+}
+
+test("ratelimit-rs-copy finds the published addon, and a bundle finds it when it is started by its directory", async (context) => {
+  const published = await project({}, [archives.package, archives.addon]);
+  const path = mkdtempSync(join(tmpdir(), "ratelimit-deployed-"));
+  context.after(() => rmSync(path, { recursive: true }));
+  await withEsbuild("address.mjs", { format: "esm", outfile: join(path, "index.js") })(path);
+  writeFileSync(join(path, "package.json"), '{ "type": "module" }');
+  await published.node("node_modules/.bin/ratelimit-rs-copy", path);
+  assert.deepEqual({ ...(await node(path, "directory")) }, { stdout: "200\n", stderr: "" });
+});
+
+// Older checkouts packed an unscoped addon: as a second archive, as a bundled dependency, and then inside `dist`.
+for (const parent of ["node_modules", "node_modules/ratelimit-rs/node_modules", "node_modules/ratelimit-rs/dist/node_modules"]) {
+  test(`an unscoped addon in ${parent} works, also in the CLI and in bundles`, async (context) => {
+    const older = await project({ "main.mjs": service(`"${redis.url}"`) }, [archives.package]);
+    cpSync(join(packed, "addon-here"), join(older.folder, parent, `ratelimit-rs-${platformName(here)}`), { recursive: true });
+    assert.deepEqual({ ...(await older.node("main.mjs", context.name)) }, { stdout: "200\n", stderr: "" });
+    assert.match((await older.node("node_modules/.bin/ratelimit-rs", "explain", "5/second")).stdout, /up to 5/);
+
+    const entryPoints = [join(older.folder, "main.mjs")];
+    const withAddon = withEsbuild("", { entryPoints, loader: { ".node": "copy" }, conditions: ["ratelimit-addon"] });
+    const withCopy = async (path) => {
+      await withEsbuild("", { entryPoints })(path);
+      await older.node("node_modules/.bin/ratelimit-rs-copy", path);
+    };
+    for (const bundle of [withAddon, withCopy]) assert.equal(await (await deploy(context, bundle))(), "429\n");
+  });
+}
+
+test("the scoped addon is preferred to an unscoped one that an older install left behind", async () => {
+  const upgraded = await project({}, [archives.package, archives.addon]);
+  writeFileSync(join(upgraded.folder, `node_modules/ratelimit-rs-${platformName(here)}.js`), 'console.log("the older addon");');
+  assert.deepEqual({ ...(await upgraded.node("--eval", 'new (require("ratelimit-rs").Limiter)("1/s")')) }, { stdout: "", stderr: "" });
+});
+
+test("ratelimit-rs-copy says what is wrong", async () => {
+  const withoutAddon = await project({}, [archives.package]);
+  for (const [run, args, stderr] of [
+    [node, [], /give one directory/], [node, ["missing"], /"missing", must be a directory/], [node, ["."], /the project itself/],
+    [withoutAddon.node, ["node_modules"], /no native addon is installed/],
+  ]) await assert.rejects(run("node_modules/.bin/ratelimit-rs-copy", ...args), { code: 2, stderr });
+});
+
+test("jest runs several files in one process, with real and fake timers, and ends", async () => {
+  const flags = ["--runInBand", "--json", "--testTimeout=20000", `--cacheDirectory=${join(folder, "cache")}`];
+  const { stdout } = await node(join(import.meta.dirname, "node_modules/jest/bin/jest.js"), ...flags);
+  assert.equal(JSON.parse(stdout).numPassedTests, 12);
+});

@@ -1,0 +1,35 @@
+// Runs `node --test` on files and directories of node/test: `run.mjs [--OPTION=VALUE]... [PATH]...`.
+// It lists the files itself, because Node.js would search subdirectories and take every helper for a test.
+import { spawnSync } from "node:child_process";
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+
+process.chdir(import.meta.dirname);
+
+/** @type {(path: string) => boolean} */
+const isDirectory = (path) => existsSync(path) && statSync(path).isDirectory();
+
+/** @type {(directory: string) => string[]} */
+const testsIn = (directory) =>
+  readdirSync(directory)
+    .filter((name) => name.endsWith(".test.mjs"))
+    .map((name) => join(directory, name));
+
+const given = process.argv.slice(2);
+const options = given.filter((word) => word.startsWith("-"));
+const paths = given.filter((word) => !word.startsWith("-"));
+const files = (paths.length > 0 ? paths : ["."]).flatMap((path) => (isDirectory(path) ? testsIn(path) : path));
+if (files.length === 0) throw new Error(`${paths.join(", ")} has no file named *.test.mjs`);
+
+// With this variable Node.js takes three times as long to start, and the tests connect only to their own servers.
+delete process.env.NODE_EXTRA_CA_CERTS;
+const timeoutMs = 1000 * Number(process.env.TEST_LIMIT_S || 300);
+const defaults = ["--test-concurrency=2", "--test-reporter=spec", `--test-timeout=${timeoutMs}`];
+const { status } = spawnSync(process.execPath, ["--test", ...defaults, ...options, ...files], { stdio: "inherit" });
+
+if (paths.length === 0) {
+  const others = readdirSync(".").filter((name) => isDirectory(name) && testsIn(name).length > 0);
+  console.log(`\nNot run, because they need time, servers or more packages: node/test/{${others.join()}}.`);
+  console.log("`make test-all` runs them.");
+}
+process.exitCode = status ?? 1;

@@ -1,0 +1,68 @@
+// A Next application with a limit for all requests and one for a route, deployed as standalone output.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { after, test } from "node:test";
+import { shared } from "ratelimit-rs";
+import { startServer } from "../programs.mjs";
+import { freePort, startRedis } from "../redis.mjs";
+import { ask } from "../servers.mjs";
+
+const modules = join(import.meta.dirname, "../node_modules");
+// Beside the installed packages, as in a workspace. Next would copy a link to them as a link.
+const folder = mkdtempSync(join(import.meta.dirname, "../next-app-"));
+const deployed = mkdtempSync(join(tmpdir(), "ratelimit-next-"));
+const redis = await startRedis();
+after(() => {
+  redis.server.kill();
+  for (const each of [folder, deployed]) rmSync(each, { recursive: true, force: true });
+});
+
+const FILES = {
+  "package.json": '{ "private": true }',
+  "next.config.js": `module.exports = {
+    output: "standalone", outputFileTracingRoot: require("node:path").dirname(__dirname), serverExternalPackages: ["ratelimit-rs"],
+    // Only to save time.
+    webpack: (config) => ({ ...config, cache: false, optimization: { ...config.optimization, minimize: false } }),
+    outputFileTracingExcludes: { "next-server": ["webpack", "typescript", "sharp"].map((name) => "**/node_modules/" + name + "/**") },
+  };`,
+  "middleware.js": `
+    import { byIp, rateLimit } from "ratelimit-rs/next";
+    export const middleware = rateLimit("sliding 9/day", { name: "site", key: byIp({ trustedProxies: 1 }) })();
+  `,
+  "app/login/route.js": `
+    import { byIp, rateLimit } from "ratelimit-rs/next";
+    const limited = rateLimit("sliding 2/day", { name: "login", store: "${redis.url}", key: byIp({ trustedProxies: 1 }) });
+    export const GET = limited(() => Response.json("welcome"));
+  `,
+  "app/open/route.js": 'export const dynamic = "force-dynamic"; export const GET = () => Response.json("hello");',
+};
+
+test("Next limits all requests by a middleware, and a route in Redis", { timeout: 300_000 }, async (context) => {
+  for (const [name, text] of Object.entries(FILES)) {
+    mkdirSync(join(folder, name, ".."), { recursive: true });
+    writeFileSync(join(folder, name), text);
+  }
+  const next = join(modules, "next/dist/bin/next");
+  const options = { cwd: folder, env: { ...process.env, NEXT_TELEMETRY_DISABLED: "1" } };
+  execFileSync(process.execPath, [next, "build"], { ...options, stdio: ["ignore", "ignore", "inherit"] });
+  cpSync(join(folder, ".next/standalone"), deployed, { recursive: true });
+  rmSync(folder, { recursive: true });
+  const port = await freePort();
+  const env = { PORT: port, HOSTNAME: "127.0.0.1" };
+  await startServer(context, process.execPath, [join(basename(folder), "server.js")], { cwd: deployed, env });
+  const get = (path, address) => ask(port, path, { headers: [["x-forwarded-for", `6.6.6.6, ${address}`]] });
+  const answers = [];
+  for (let index = 0; index < 3; index++) answers.push(await get("/login", "203.0.113.7"));
+  assert.deepEqual(answers.map(({ status }) => status), [200, 200, 429]);
+  assert.equal(answers[0].body, '"welcome"');
+  assert.equal((await get("/login", "203.0.113.8")).status, 200, "another client");
+  const open = [];
+  for (let index = 0; index < 7; index++) open.push(await get("/open", "203.0.113.7"));
+  assert.deepEqual(open.map(({ status }) => status), [...Array(6).fill(200), 429]);
+  assert.match(open[0].headers.ratelimit, /^"site";a=5;/);
+  assert.equal(open[6].headers["content-type"], "application/problem+json");
+  assert.equal(await shared("sliding 2/day", { name: "login", store: redis.url }).remaining("203.0.113.8"), 1);
+});

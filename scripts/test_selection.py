@@ -1,0 +1,67 @@
+"""No test is left out of CI by the way that it is marked or placed."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import steps
+from tools import ROOT
+
+
+def run_ignored(source: str) -> "subprocess.CompletedProcess[str]":
+    """Compiles Rust tests, and runs those that are marked as slow."""
+    with tempfile.TemporaryDirectory() as directory:
+        program = f"{directory}/tests"
+        subprocess.run(["rustc", "--test", "-o", program, "-"], input=source, text=True, check=True)
+        target = {"name": "tests", "src_path": "main.rs"}
+        built = {"executable": program, "manifest_path": program, "profile": {"test": True}, "target": target}
+        command = [sys.executable, f"{ROOT}/scripts/ignored_tests.py", "--reason", "slow"]
+        env = {**os.environ, "ARGS": ""}
+        return subprocess.run(command, input=json.dumps(built), env=env, text=True, capture_output=True)
+
+
+class Selection(unittest.TestCase):
+    def test_only_rust_tests_with_the_exact_reason_run(self) -> None:
+        done = run_ignored("""
+            #[test] #[ignore = "slow"] fn a() {}
+            #[test] #[ignore = "slow"] #[should_panic] fn b() { panic!() }
+            #[test] #[ignore = "slow, needs redis"] fn aa() { panic!() }
+            #[test] #[ignore = "manual: writes a fixture"] fn c() { panic!() }
+            #[test] fn d() { panic!() }""")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("2 passed", done.stdout)
+
+    def test_a_failure_an_unknown_reason_and_no_match_fail_the_step(self) -> None:
+        for source, message in (
+            ('#[test] #[ignore = "slow"] fn a() { panic!() }', "main.rs has failed"),
+            ('#[test] #[ignore = "needs reddis"] fn a() {}', 'a is ignored for "needs reddis"'),
+            ("#[test] #[ignore] fn a() {}", 'a is ignored for ""'),
+            ("#[test] fn a() {}", "no test matches"),
+        ):
+            done = run_ignored(source)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(message, done.stderr)
+
+    def test_a_library_without_a_test_program_has_no_unit_tests(self) -> None:
+        packages = json.loads(
+            subprocess.check_output(["cargo", "metadata", "--no-deps", "--format-version=1"], cwd=ROOT)
+        )
+        for package in packages["packages"]:
+            sources = Path(package["manifest_path"]).with_name("src")
+            is_tested = any(each["test"] and Path(each["src_path"]).parent == sources for each in package["targets"])
+            # Their steps select the test program explicitly.
+            if not is_tested and package["name"] not in ("ratelimit-loom", "xtask"):
+                found = [file for file in sources.rglob("*.rs") if re.search(r"#\[(tokio::)?test\b", file.read_text())]
+                self.assertEqual(found, [], f"remove `test = false` from {package['manifest_path']}")
+
+    def test_a_step_runs_each_directory_of_javascript_tests(self) -> None:
+        scripts = [step.script for step in (steps.TEST | steps.REST).values()]
+        files = subprocess.check_output(["git", "ls-files", "*.test.mjs"], cwd=ROOT / "node/test", text=True).split()
+        self.assertTrue(files)
+        for directory in {Path(file).parent for file in files}:
+            self.assertIn(steps.node_test(str(directory)), scripts)

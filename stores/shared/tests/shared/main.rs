@@ -1,0 +1,4 @@
+//! The rules that all network stores share, tested without a server.
+
+mod catalog;
+mod limiter;
