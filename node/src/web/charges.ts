@@ -65,6 +65,8 @@ export class Charges {
   #isEntered = false;
   /** How many of the charges `refundByStatus` has seen. */
   #seen = 0;
+  /** The charges that a denial has closed, and whose permits are not rolled back yet. */
+  #denied: Charge[] | undefined;
 
   /** Returns whether this is the first call, which comes from the outermost middleware. */
   enter(): boolean {
@@ -95,22 +97,47 @@ export class Charges {
   }
 
   /**
-   * Rolls everything back for a denied request, and adds the permits to what the headers will show. A plain refund
-   * would leave out what a bucket has refilled since.
+   * Closes the charges of a denied request, and adds their permits to what the headers will show. Either `rollBack` or
+   * `reopen` must follow.
    */
-  rollBack(): void {
+  deny(): void {
     // The work is paid for, and `refundIf` must not see the denial.
     if (this.hasRun) return void (this.#seen = this.all.length);
     for (const charge of this.all) {
       const { limit, taken, decision } = charge;
       if (taken === null) continue;
       const isRestored = holdsPermits(charge) && !countsOnly(limit.limiter) && taken.decision.decidedBy !== "nobody";
-      this.#release(charge, "closed", () => undo(limit.limiter, taken.key, taken.decision));
+      if (holdsPermits(charge)) {
+        charge.state = "closed";
+        (this.#denied ??= []).push(charge);
+      }
       if (decision === null || limit.isDryRun) continue;
       const remaining = Math.min(decision.limit, decision.remaining + decision.cost);
       charge.decision = isRestored ? { ...decision, remaining } : decision;
       limit.publish({ ...taken, decision: charge.decision });
     }
+  }
+
+  /** Whether `rollBack` has permits to return. */
+  get owesRollback(): boolean {
+    return Boolean(this.#denied?.length);
+  }
+
+  /** Returns the permits of the charges that `deny` closed. A plain refund would leave out what a bucket has refilled since. */
+  rollBack(): void {
+    for (const { limit, taken } of this.#denied?.splice(0) ?? []) {
+      const { key, decision } = taken as Taken;
+      this.#attempt(limit.warn, () => undo(limit.limiter, key, decision));
+    }
+  }
+
+  /** Reverts `deny`, because the request runs after all. */
+  reopen(): void {
+    for (const charge of this.#denied?.splice(0) ?? []) {
+      charge.state = "held";
+      charge.decision = (charge.taken as Taken).decision;
+    }
+    for (const { limit, taken } of this.all) if (taken !== null) limit.publish(taken);
   }
 
   /**
@@ -133,7 +160,7 @@ export class Charges {
         if (isRefunded === undefined) {
           warn("wrong_result", "refundIf returned nothing, so the request counts. Return true or false", "refundIf");
         }
-        return isRefunded && this.#release(charge, "refunded", () => limiter.refund(key, decision));
+        return isRefunded && this.#refund(charge, () => limiter.refund(key, decision));
       }));
     }
   }
@@ -170,9 +197,9 @@ export class Charges {
   }
 
   /** Returns a charge's permits with a call to its limiter, if it holds any. Returns a promise if the call is async. */
-  #release(charge: Charge, state: Charge["state"], call: () => unknown): Promise<unknown> | undefined {
+  #refund(charge: Charge, call: () => unknown): Promise<unknown> | undefined {
     if (!holdsPermits(charge)) return undefined;
-    charge.state = state;
+    charge.state = "refunded";
     return this.#attempt(charge.limit.warn, call);
   }
 

@@ -50,6 +50,7 @@ export interface RateLimitRequestHandler extends RequestHandler, Settlement<Inco
 
 const express: Platform<Request, Response> = {
   ...node,
+  canWaive: true,
   path: ({ route, baseUrl, originalUrl, url }) => (route ? baseUrl + route.path : (originalUrl ?? url)),
   address: (request) => request.ip ?? request.socket?.remoteAddress,
   checkTrust,
@@ -81,7 +82,10 @@ export function rateLimit(
   function proceed(denial: Denial<ExpressOptions> | null, request: Request, response: Response, next: NextFunction): unknown {
     const charges = chargesOf(request);
     // Something else, such as a timeout, responded while the limit was being checked.
-    if (response.headersSent) return refundLater(charges, response);
+    if (response.headersSent) {
+      charges.rollBack();
+      return refundLater(charges, response);
+    }
     setHeaders(charges, response);
     if (denial !== null) return deny(denial, request, response, next);
     refundLater(charges, response);
@@ -89,15 +93,23 @@ export function rateLimit(
   }
 
   function deny(denial: Denial<ExpressOptions>, request: Request, response: Response, next: NextFunction): unknown {
-    const { refusal, decision, onDenied } = denial;
+    const { refusal, decision, onDenied, waive } = denial;
     if (decision === null || onDenied === undefined) return sendDenial(response, refusal);
-    const before = response.statusCode;
+    const [charges, before] = [chargesOf(request), response.statusCode];
+    // `onDenied` may call `next` after it has returned, so only the response shows that it has not.
+    if (charges.owesRollback) response.once("finish", () => charges.rollBack());
     let isPassedOn = false;
     response.statusCode = refusal.status;
     sendOneRetryAfter(response);
     const handled = onDenied(request, response, decision, (error?: unknown) => {
       isPassedOn = true;
-      if (!error) response.status(before).removeHeader("retry-after");
+      if (error && error !== "route" && error !== "router") return next(error);
+      waive();
+      if (!response.headersSent) {
+        setHeaders(charges, response);
+        // After `next("route")`, the next route may be the one that writes the denial.
+        if (!error) response.status(before).removeHeader("retry-after");
+      }
       next(error);
     });
     return then(handled, () => {

@@ -38,6 +38,7 @@ export type Handler<R, A extends readonly unknown[]> = (request: R, ...others: A
 
 /** The parts of a platform that are common to all runtimes with a standard `Request`. */
 export const standard = {
+  canWaive: true,
   method: ({ method }: Request) => method,
   path: ({ url }: Request) => new URL(url).pathname,
   lines({ headers }: Request, name: string): string[] {
@@ -59,9 +60,10 @@ export function limitHandlers<R extends Request, C>(
 ) {
   const limit = attach<R, C, FetchOptions<R, C>>(platform, given);
 
-  async function deny(request: R, { refusal, decision, onDenied }: Denial<FetchOptions<R, C>>): Promise<Response> {
+  async function deny(request: R, { refusal, decision, onDenied, waive }: Denial<FetchOptions<R, C>>): Promise<Response> {
     if (onDenied !== undefined && decision !== null) {
       const own = customDenial(await onDenied(request, decision), refusal);
+      if (own?.ok && continuesToRoute(own)) waive();
       if (own !== undefined) return own;
       noResponse(limit.warn, '() => new Response("slow down")');
     }
@@ -77,7 +79,8 @@ export function limitHandlers<R extends Request, C>(
       const denial = await limit.evaluate(request, others[0] as C);
       let response: Response;
       try {
-        response = (await (denial === null ? handler(request, ...others) : deny(request, denial))) ?? otherwise?.();
+        const result = denial === null ? handler(request, ...others) : deny(request, denial).finally(() => charges.rollBack());
+        response = (await result) ?? otherwise?.();
       } catch (error) {
         await charges.pending;
         throw error;

@@ -53,6 +53,7 @@ function lines({ env, req }: Context, name: string): readonly string[] {
 
 const hono: Platform<Context, undefined> = {
   hasAddress: true,
+  canWaive: true,
   method: ({ req }) => req.method,
   path: ({ req }) => req.path,
   lines,
@@ -87,7 +88,7 @@ export function rateLimit(
     const isOutermost = charges.enter();
     const denial = await limit.evaluate(context, undefined);
     try {
-      await (denial === null ? next() : deny(context, next, denial, charges, limit.warn));
+      await (denial === null ? next() : deny(context, next, denial, charges, limit.warn).finally(() => charges.rollBack()));
     } catch (error) {
       // An `HTTPException` may bring a response with its own `Retry-After`.
       const { res } = Object(error);
@@ -104,14 +105,17 @@ export function rateLimit(
 
 /** Sets the response to a denied request. */
 async function deny(context: Context, next: Next, denial: Denial<HonoOptions>, charges: Charges, warn: Warn): Promise<void> {
-  const { refusal, decision, onDenied } = denial;
-  const others = charges.fields.filter(([name]) => name !== "retry-after");
+  const { refusal, decision, onDenied, waive } = denial;
   // Only `onDenied` may replace our `Retry-After`, not a middleware that ran earlier.
-  if (others.length < charges.fields.length) context.header("retry-after", undefined);
+  if (charges.fields.some(([name]) => name === "retry-after")) context.header("retry-after", undefined);
   if (onDenied !== undefined && decision !== null) {
     let own: unknown;
     if ("setsStatus" in onDenied) {
-      own = await (onDenied as Responder)(context, decision, refusal.status, () => ((charges.fields = others), next()));
+      own = await (onDenied as Responder)(context, decision, refusal.status, () => {
+        waive();
+        charges.fields = charges.fields.filter(([name]) => name !== "retry-after");
+        return next();
+      });
       if (context.finalized && !isResponse(own)) return;
     } else {
       context.status(refusal.status as 429);

@@ -17,9 +17,10 @@ export type Denial<O extends { readonly onDenied?: unknown }> = {
   /** The default response, used unless `onDenied` supplies one. */
   readonly refusal: Refusal;
 } & (
-  | { readonly decision: Decision; readonly onDenied: O["onDenied"] }
+  // `waive` lets the request through: the outer limits stay charged, and their headers show that.
+  | { readonly decision: Decision; readonly onDenied: O["onDenied"]; readonly waive: () => void }
   // The request has no key.
-  | { readonly decision: null; readonly onDenied: undefined }
+  | { readonly decision: null; readonly onDenied: undefined; readonly waive?: undefined }
 );
 
 const warnProcess = warnOnce();
@@ -124,9 +125,13 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     }
     const charges = this.#charges(request);
     const { dryRun, onDenied } = this.#options;
-    if (!decision.allowed && !dryRun) charges.rollBack();
+    if (!decision.allowed && !dryRun) {
+      charges.deny();
+      if (onDenied === undefined || !this.#platform.canWaive) charges.rollBack();
+    }
     const taken = { request, context, key, decision };
-    charges.add({ limit, terms: this.terms, decision, taken, state: decision.allowed || dryRun ? "held" : "closed" });
+    const charge: Charge = { limit, terms: this.terms, decision, taken, state: decision.allowed || dryRun ? "held" : "closed" };
+    charges.add(charge);
     if (this.refundIf !== undefined) charges.hasRefunds = true;
     this.publish(taken);
     if (dryRun) {
@@ -139,7 +144,15 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
       return null;
     }
     const refusal = this.#respond(request, charges);
-    return refusal && { refusal, decision, onDenied };
+    return refusal && { refusal, decision, onDenied, waive: this.#waive.bind(this, request, charge, decision) };
+  }
+
+  #waive(request: R, charge: Charge, denial: Decision): void {
+    const charges = this.#charges(request);
+    charges.reopen();
+    this.#respond(request, charges);
+    // An inner limit would otherwise respond with this denial.
+    charge.decision = { ...denial, allowed: true, kind: "allowed", retryAfterMs: 0 } as Decision;
   }
 
   /** Computes the headers for all limits so far, and returns the default response if one of them denied. */
@@ -165,6 +178,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
       return null;
     }
     const charges = this.#charges(request);
+    charges.deny();
     charges.rollBack();
     if (charges.fields.length > 0) this.#respond(request, charges);
     return { refusal: missingKey(this.#platform.lines(request, "accept")), decision: null, onDenied: undefined };

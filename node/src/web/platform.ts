@@ -26,6 +26,11 @@ export function isPromise<T>(value: MaybePromise<T>): value is PromiseLike<T> {
 export interface Platform<R, C> {
   /** Whether requests carry a client address. If not, the `key` option is required. */
   readonly hasAddress: boolean;
+  /**
+   * Whether `onDenied` can let the request through. If so, the adapter rolls back the outer limits itself, once it knows
+   * that `onDenied` has not.
+   */
+  readonly canWaive?: boolean;
   method(request: R): string;
   /** Returns the pattern of the request's route if that is known, and else its path, perhaps with the query. */
   path(request: R): string;
