@@ -16,6 +16,12 @@ interface Context {
 
 type Runtime = { process?: { getBuiltinModule?(name: "node:async_hooks"): { AsyncLocalStorage: new () => Context } | undefined } };
 
+/** How long the first calls of a replaced global may take before they are suspected of waiting for themselves. */
+const STALL_MS = 10_000;
+const REMEDY = "write pacedFetch(limiter, { fetch, … }) before you replace the global";
+const REENTERED = "the global fetch calls the paced client that sends with it, so it ran twice for one request";
+const STALLED = "the replaced global fetch has not responded yet. If it queues calls of the paced client, it waits for itself";
+
 /** The paced clients, and the functions that have turned out to call one. */
 const leadingBack = /* @__PURE__ */ new WeakSet<Fetch>();
 
@@ -24,18 +30,28 @@ const leadingBack = /* @__PURE__ */ new WeakSet<Fetch>();
  *
  * The global can also be this client, or a wrapper around it. The client then sends with the global from its creation.
  * Most wrappers are on the call stack. For the others, only an async context shows that a call has come back, so a
- * runtime without one always sends that way.
+ * runtime without one always sends that way. Such a wrapper cannot be told from a mock without calling it, which repeats
+ * its retries and can deadlock its queue. Both cause a warning.
  *
  * @param pace - Waits for permits, and then sends the request with `send`.
+ * @param warn - Reports a warning, once per code.
  */
-export function overGlobalFetch(pace: (send: Fetch, ...call: Parameters<Fetch>) => Promise<Response>): Fetch {
+export function overGlobalFetch(
+  pace: (send: Fetch, ...call: Parameters<Fetch>) => Promise<Response>,
+  warn: (code: string, message: string) => void,
+): Fetch {
   const original: Fetch = globalThis.fetch;
   let context: Context | undefined;
+  /** The replaced global that has last completed a call. */
+  let proven: Fetch | undefined;
+  const advise = (problem: string) => warn("global_fetch", `${problem}; ${REMEDY}`);
 
   const paced: Fetch = async (input, init) => {
     const outer = context?.getStore();
     if (outer?.isPending) {
-      // The outer call has the permits.
+      advise(REENTERED);
+      // The outer call has the permits for one request. The wrapper's retries wait for their own.
+      outer.isPending = false;
       leadingBack.add(outer.through);
       return original(input, init);
     }
@@ -47,10 +63,13 @@ export function overGlobalFetch(pace: (send: Fetch, ...call: Parameters<Fetch>) 
     const storage = (context ??= new hooks.AsyncLocalStorage());
     return pace(async (...call) => {
       const passage = { through: current, isPending: true };
+      const timer = current === proven ? undefined : setTimeout(() => advise(STALLED), STALL_MS);
       try {
         return await storage.run(passage, () => current(...call));
       } finally {
         passage.isPending = false;
+        proven = current;
+        clearTimeout(timer);
       }
     }, input, init);
   };

@@ -39,7 +39,10 @@ export interface PacedFetchOptions {
   readonly cost?: FromRequest<number> | undefined;
   /** The longest pause that a response can cause, in milliseconds, from 0 (never pause) to 366 days. Defaults to an hour. */
   readonly maxPauseMs?: number | undefined;
-  /** The function that sends the requests. Defaults to the global `fetch`. */
+  /**
+   * The function that sends the requests. Defaults to the global `fetch` at the time of each call. Set it if the global
+   * will be a wrapper around the paced client.
+   */
   readonly fetch?: Fetch | undefined;
 }
 
@@ -142,7 +145,7 @@ export function pacedFetch(limiter: Limiter | SharedLimiter, options: PacedFetch
   }
 
   const { fetch } = options;
-  return markPaced(fetch === undefined ? overGlobalFetch(pace) : (input, init) => pace(fetch, input, init));
+  return markPaced(fetch === undefined ? overGlobalFetch(pace, warn) : (input, init) => pace(fetch, input, init));
 }
 
 function checkPacing(options: PacedFetchOptions): void {
