@@ -87,7 +87,7 @@ release-check: ## Build and pack the release artifacts, and test them. Publishes
 
 ##@ Parts of `make test`
 
-test-core: ## The core crate, with an eighth of the seeds of its random tests
+test-core: ## The core crate's integration tests, with an eighth of the seeds
 test-redis: ## The Redis store, against servers that the tests start
 test-c: ## C and C++ programs, with the shared library
 test-python: ## The Python wheel
@@ -96,7 +96,7 @@ test-javascript: ## The npm package in Node.js, as a native addon and as WebAsse
 ##@ What `make test-all` adds
 
 test-rest: ## All of these
-test-rust: ## `cargo test` with all seeds: every crate, and the Rust examples in the manual
+test-rust: ## `cargo test` with all seeds: every crate's unit and integration tests, and the Rust examples in the manual
 test-rust-slow: ## The Rust tests that are marked as slow
 test-redis-others: ## The other Rust tests that need Redis, such as the CLI's
 test-valkey: ## The Redis store with Valkey

@@ -103,6 +103,12 @@ def node_test(path: str) -> str:
     return f"node node/test/run.mjs ${{ARGS:-{path}}}"
 
 
+def cargo_test(programs: str = "") -> str:
+    """Runs `cargo test`, and fails if $ARGS matches no test."""
+    has_tested = "awk '{ print; fflush() } / [1-9][0-9]* passed/ { found = 1 } END { exit !found }'"
+    return f"cargo test {TESTED} --no-fail-fast {programs} -- $ARGS 2>&1 | {has_tested}"
+
+
 def ignored(*reasons: str, programs: str = "--tests", options: str = "") -> str:
     """Runs the Rust tests that are ignored for one of these reasons."""
     selected = " ".join(f'--reason "{reason}"' for reason in reasons)
@@ -148,6 +154,8 @@ BUILDS = {
     "build-c": Step('make install PREFIX="$RATELIMIT_PREFIX" DESTDIR=', "build-native", is_build=True),
     "build-venv": build(venv("venv", "python/requirements.txt"), needs="venv"),
     "build-linters": build(venv("venv", "python/requirements-lint.txt"), "build-venv"),
+    # The same after the wheel, because two runs of pip must not change one environment at once.
+    "build-wheel-linters": build(venv("venv", "python/requirements-lint.txt"), "build-wheel"),
     "build-older": build(venv("older", "python/tests/older/requirements.txt"), needs="venv"),
     "build-wheel": build(f'"$BIN/python" scripts/pack_wheel.py {WHEELS}; {INSTALL_WHEEL}', "build-native build-venv"),
     # The last release, from the history of this checkout.
@@ -206,14 +214,12 @@ TEST = {
     "test-redis": Step(
         ignored("needs redis", programs="--test redis --test stores"), "build-native", "redis-server openssl"
     ),
-    "test-core": Step(
-        f"cargo test {TESTED} --no-fail-fast --test api --test allocation --test simulation -- $ARGS", "build-native"
-    ),
+    "test-core": Step(cargo_test("--test api --test allocation --test simulation"), "build-native"),
     "test-c": over_c('"$PYTHON" tests/c/run.py $ARGS', "cc", linux_only=False),
 }
 
 REST = {
-    "test-rust": Step(f"RATELIMIT_ALL_SEEDS=yes cargo test {TESTED} --no-fail-fast -- $ARGS", "build-rust-tests"),
+    "test-rust": Step(f"RATELIMIT_ALL_SEEDS=yes {cargo_test()}", "build-rust-tests"),
     "test-runtimes": Step(
         node_test("runtimes"), "build-npm-archives build-runtimes build-wheel", "redis-server", wants="chromium"
     ),
@@ -243,7 +249,7 @@ REST = {
         cd ../../tests/released/python; export MYPYPATH=../../../scripts
         "$BIN/mypy" --strict --config-file= --cache-dir "$CARGO_TARGET_DIR/python/mypy-released" *.py ../../soak/*.py
         for program in *.py; do "$BIN/python" $program; done""",
-        "build-wheel build-linters",
+        "build-wheel-linters",
     ),
     "test-cluster": Step('"$RATELIMIT_BUILT/example-cluster"', "build-examples"),
     "test-deploys": Step(

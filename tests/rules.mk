@@ -9,21 +9,21 @@ SECONDS_EACH ?= 60
 
 ##@ Longer runs
 
-mutants: ## List small changes of core that no test finds. An hour, or a part with ARGS='--shard 1/8'
+mutants: ## List small changes of core that no test finds. Hours, or a part with ARGS='--shard 1/8'
 	@$(INSTALL_MUTANTS)
 	@mkdir -p $(TARGET)
 	@# The fastest tests find most changes. The others run for the rest. Status 3: some changes never end.
-	$(BREAK) --config tests/mutants_no_std.toml --no-default-features --output $(TARGET)/no-std --timeout 60 \
+	$(BREAK) --config tests/mutants_no_std.toml --no-default-features --output $(TARGET)/no-std --timeout 180 \
 		$(addprefix --cargo-arg=--test=,api allocation) $(ARGS) || [ $$? = 3 ]
 	$(BREAK) --config tests/mutants.toml --output $(TARGET) --timeout 20 \
 		--cargo-arg=--test=api $(ARGS) -- -- vectors:: facts:: || true
-	$(BREAK) --config tests/mutants.toml --output $(TARGET) --iterate --timeout 60 --cargo-arg=--lib \
+	$(BREAK) --config tests/mutants.toml --output $(TARGET) --iterate --timeout 180 --cargo-arg=--lib \
 		$(addprefix --cargo-arg=--test=,api allocation) $(ARGS) || [ $$? = 3 ]
 
-mutants-driver: ## The same for failure handling, judged by the simulation. Three hours, or a part with ARGS='--shard 0/9'
+mutants-driver: ## The same for failure handling, judged by the simulation. Hours, or a part with ARGS='--shard 0/9'
 	@$(INSTALL_MUTANTS)
 	@mkdir -p $(TARGET)
-	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants_driver.toml --output $(TARGET) --timeout 120 \
+	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants_driver.toml --output $(TARGET) --timeout 180 \
 		--sharding round-robin $(addprefix --cargo-arg=--test=,api simulation) $(or $(ARGS),--shard 0/1) || [ $$? = 3 ]
 
 fuzz: ## Test core and the C functions with random input, SECONDS_EACH (60) seconds for each target
@@ -65,7 +65,7 @@ simulate-cluster: export SIMULATIONS := $(or $(SIMULATIONS),5000)
 simulate-cluster: ## Simulate 5,000 clusters with faults, or as many as SIMULATIONS says
 	$(CARGO) test --locked --release --package ratelimit-cluster --lib simulation
 
-search-web: build-wheel build-npm build-c ## Send 4,000 generated requests from new seeds, or REQUESTS, to each framework or those in ARGS
+search-web: build-wheel build-npm build-c build-examples ## Send 4,000 generated requests from new seeds, or REQUESTS, to each framework or those in ARGS
 	WEB_PREFIX="$(abspath $(TARGET))/prefix" $(PYTHON) tests/web/run.py --new --requests $(or $(REQUESTS),4000) $(ARGS)
 
 soak: build-wheel ## Pause and kill stores and processes for two minutes; SOAK='--seconds 1200 --seed 7' for more

@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 const IN_FLIGHT = 16;
 
 // The packages are installed for the tests.
-const require = createRequire(new URL("../../node/test/", import.meta.url));
+const require = createRequire(new URL("../../node/test/packaging/", import.meta.url));
 const [vendor, baseURL, store] = process.argv.slice(2);
 const { default: Sdk, APIError } = require(vendor === "openai" ? "openai" : "@anthropic-ai/sdk");
 const { pacedFetch, shared } = require("ratelimit-rs");

@@ -34,9 +34,10 @@ def pytest_collection_finish() -> None:
 def pytest_itemcollected(item: pytest.Item) -> None:
     if "postgres" in getattr(item, "fixturenames", ()):
         item.add_marker("postgres")
-    if not (item.config.getoption("all", False) or item.config.getoption("markexpr")):
-        for marker in filter(item.get_closest_marker, ("postgres", "slow")):
-            item.add_marker(pytest.mark.skip(reason=f"runs with `-m {marker}` or `--all`"))
+    markers = [name for name in ("postgres", "slow") if item.get_closest_marker(name)]
+    is_selected = any(name in item.config.option.markexpr for name in markers)
+    if markers and not (is_selected or item.config.getoption("all", False)):
+        item.add_marker(pytest.mark.skip(reason=f"runs with `-m {markers[0]}` or `--all`"))
 
 
 @pytest.hookimpl(wrapper=True)

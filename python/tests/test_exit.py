@@ -113,7 +113,7 @@ JOINS_AT_EXIT = """
 """
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: only Linux has the exit guard")
+@pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: the exit guard needs Linux")
 @pytest.mark.skipif(not shutil.which("cc"), reason="NOT RUN: there is no C compiler")
 def test_a_c_thread_that_has_left_the_native_module_can_be_joined_at_exit(tmp_path: Path) -> None:
     library = tmp_path / "joins.so"

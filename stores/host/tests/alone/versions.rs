@@ -91,6 +91,7 @@ fn version_1_stays_while_another_process_has_it_open() {
 #[test]
 #[ignore = "manual: writes a fixture; only for a new version of the format"]
 fn write_fixture() {
+    assert!(std::env::var_os("RATELIMIT_WRITE").is_some(), "set RATELIMIT_WRITE=1 to overwrite the fixture");
     let folder = tempfile::tempdir().unwrap();
     let limiter = open(folder.path(), STACK, 4);
     for second in (0..118).step_by(2) {

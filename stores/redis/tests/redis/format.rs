@@ -90,6 +90,7 @@ async fn a_log_with_empty_chunks_that_skip_others_is_read() {
 #[tokio::test]
 #[ignore = "manual: writes the file for the test above; only for a new version of the format"]
 async fn write_fixture() {
+    assert!(std::env::var_os("RATELIMIT_WRITE").is_some(), "set RATELIMIT_WRITE=1 to overwrite the fixture");
     let server = Server::start("redis-server", &[]);
     let (counts, mut grants) = (open(&server.url(), "login", "sliding 300/hour"), Vec::new());
     for index in 0..200 {
