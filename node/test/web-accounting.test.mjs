@@ -3,7 +3,8 @@ import express from "express";
 import Fastify from "fastify";
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { IncomingMessage, ServerResponse, createServer } from "node:http";
+import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { Limiter, shared } from "ratelimit-rs";
 import { rateLimit as onExpress } from "ratelimit-rs/express";
@@ -142,4 +143,18 @@ test("a skip that returns neither a boolean nor nothing warns", async () => {
   expectWarnings();
   for (const result of ["secret", 0, []]) await ask(onFetch(THREE, { key, skip: async () => result }));
   expectWarnings(/^wrong_result: skip returned a string, so .* not limited/, /a number, so the request is limited/, /an object/);
+});
+
+test("a response is refunded once at finish, because a Lambda adapter emits no close", async () => {
+  const [limiter, seen] = [new Limiter(THREE), []];
+  const app = express().use(onExpress(limiter, { key, refundIf: (status) => seen.push(status) > 0 }), (_, response) => response.end());
+  const socket = new PassThrough().resume();
+  const request = Object.assign(new IncomingMessage(socket), { method: "GET", url: "/" });
+  const response = new ServerResponse(request);
+  response.assignSocket(socket);
+  app(request, response);
+  await once(response, "finish");
+  assert.equal(limiter.remaining("ada"), 3);
+  response.emit("close");
+  assert.deepEqual(seen, [200]);
 });

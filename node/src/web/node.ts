@@ -73,7 +73,8 @@ export function refundLater(charges: Charges, response: ServerResponse): void {
   const refund = () => response.headersSent && charges.refundByStatus(response.statusCode);
   // A timeout of the server can end the response while the limit waits for its store.
   if (response.writableEnded) refund();
-  else response.once("close", refund);
+  // Lambda adapters emit only `finish`, and an aborted response only `close`. The second call refunds nothing.
+  else for (const event of ["finish", "close"]) response.once(event, refund);
 }
 
 /** How long `onDenied` may take to start its response after returning, as with `response.render`. */
