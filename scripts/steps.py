@@ -29,6 +29,7 @@ class Step:
     """The tools without which the step does less."""
     linux_only: bool = False
     is_build: bool = False
+    runs_alone: bool = False
     limit_s: int = 4 * TEST_LIMIT_S
 
     @property
@@ -257,6 +258,8 @@ REST = {
         "build-wheel",
         "redis-server postgresql faketime",
         linux_only=True,
+        # Each clock step also advances a cluster's timeouts, so a leader that waits for a CPU can be replaced.
+        runs_alone=True,
     ),
     "test-cluster-model": Step('"$RATELIMIT_BUILT/cluster-model" all', "build-examples"),
     "test-wasi": Step(
@@ -357,11 +360,10 @@ CHECK = {
     ),
     "check-platforms": Step(f"{OTHER_SYSTEMS} types", needs="cargo cc clippy desktop-targets"),
     "check-vectors": Step('"$PYTHON" tests/reference/generate.py --check'),
-    # With an example, cargo chooses the features of build-native, and so builds nothing twice.
     "check-project": Step(
-        f"""cargo build {TESTED} --example login --bin xtask; cargo test {TESTED} --bin xtask
+        f"""cargo build --locked --package xtask; cargo test --locked --package xtask --bin xtask
         {XTASK} tidy; {XTASK} surface; {XTASK} header --check""",
-        "build-native",
+        needs="cargo cc",
     ),
 }
 
