@@ -64,6 +64,7 @@ export function overGlobalFetch(
     return pace(async (...call) => {
       const passage = { through: current, isPending: true };
       const timer = current === proven ? undefined : setTimeout(() => advise(STALLED), STALL_MS);
+      (timer as { unref?(): void } | undefined)?.unref?.();
       try {
         return await storage.run(passage, () => current(...call));
       } finally {

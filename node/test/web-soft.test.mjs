@@ -1,5 +1,6 @@
 // A soft limit lets a denied request through. The work runs, so the other limits count it.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createServer } from "node:http";
 import { test } from "node:test";
 import express from "express";
@@ -72,6 +73,19 @@ for (const [name, rateLimit, start, handler, remaining] of [
     assert.equal(outer.remaining("ada"), remaining);
   });
 }
+
+test("Express: a denial is rolled back although its client has left", async (context) => {
+  const outer = new Limiter(HARD);
+  let ended;
+  const handler = (request, response) => {
+    request.socket.destroy();
+    ended = once(response, "close").then(() => response.end());
+  };
+  const app = await inExpress(context, onExpress(outer, login), onExpress("0/day", { key, handler }));
+  await assert.rejects(app.ask("/401"));
+  await ended;
+  assert.equal(outer.remaining("ada"), 3);
+});
 
 test("Next: a denied request is charged only if it continues to a route", async () => {
   for (const [onDenied, remaining] of [

@@ -13,7 +13,7 @@ import { type CompatibleLimit, bySubnet, withDefaults } from "./compatible.js";
 import { type ExpressOptions, decided, translate, unlimited } from "./express-options.js";
 import { byIp } from "./key.js";
 import type { Denial } from "./limit.js";
-import { checkTrust, errorOf, node, refundLater, sendDenial, sendOneRetryAfter, setHeaders, unlessResponded } from "./node.js";
+import { afterEnd, checkTrust, errorOf, node, refundLater, sendDenial, sendOneRetryAfter, setHeaders, unlessResponded } from "./node.js";
 import type { Limit } from "./options.js";
 import { type Platform, isPromise, then } from "./platform.js";
 import type { Settlement } from "./settle.js";
@@ -97,7 +97,7 @@ export function rateLimit(
     if (decision === null || onDenied === undefined) return sendDenial(response, refusal);
     const [charges, before] = [chargesOf(request), response.statusCode];
     // `onDenied` may call `next` after it has returned, so only the response shows that it has not.
-    if (charges.owesRollback) response.once("finish", () => charges.rollBack());
+    if (charges.owesRollback) afterEnd(response, () => charges.rollBack());
     let isPassedOn = false;
     response.statusCode = refusal.status;
     sendOneRetryAfter(response);

@@ -118,6 +118,8 @@ async function deny(context: Context, next: Next, denial: Denial<HonoOptions>, c
       });
       if (context.finalized && !isResponse(own)) return;
     } else {
+      // This function gets no `next`, so the denial is final.
+      charges.rollBack();
       context.status(refusal.status as 429);
       own = customDenial(await onDenied(context, decision), refusal);
     }

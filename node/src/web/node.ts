@@ -60,6 +60,15 @@ export function sendOneRetryAfter(response: ServerResponse): void {
   }) as typeof writeHead;
 }
 
+/** Calls `action` once the application has ended the response. If the client has left, no event reports that. */
+export function afterEnd(response: ServerResponse, action: () => void): void {
+  const { end } = response;
+  response.end = ((...given: Parameters<typeof end>) => {
+    queueMicrotask(action);
+    return end.apply(response, given);
+  }) as typeof end;
+}
+
 /** Sends the default response to a denied request. */
 export function sendDenial(response: ServerResponse, { status, contentType, body }: Refusal): void {
   // The body is ASCII, so its length is the byte count. The header is set explicitly so that HEAD gets it too.
