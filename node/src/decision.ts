@@ -139,6 +139,8 @@ export function given(decision: Decision): Float64Array {
   if (!KINDS.includes(decision.kind)) wrongType("decision.kind", decision.kind, "what check returned");
   const { cost, atMs, decidedBy } = decision;
   if (decision.degraded && !DECIDERS.includes(decidedBy ?? "store")) wrongType("decision.decidedBy", decidedBy, "what check returned");
+  // The driver finds the late grant of a degraded decision by these fields.
+  const { limit, remaining } = decision.degraded ? decision : { limit: 0, remaining: 0 };
   return asWritten({ cost: ["decision.cost", cost], now_ms: ["decision.atMs", atMs] }, () =>
-    Float64Array.of(kindOf(decision), 0, 0, 0, integer("cost", cost), 0, 0, integer("now_ms", atMs)));
+    Float64Array.of(kindOf(decision), 0, Number(limit), Number(remaining), integer("cost", cost), 0, 0, integer("now_ms", atMs)));
 }

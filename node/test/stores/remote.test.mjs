@@ -111,6 +111,21 @@ test("calls that are aborted while Redis answers give their permits back", async
   assert.ok(kept >= 10);
 });
 
+test("a refund reaches a grant that Redis made after the deadline", async (context) => {
+  const own = await startRedis();
+  context.after(() => own.server.kill("SIGKILL"));
+  onWarning(() => {});
+  const limiter = shared("sliding 3/day", { name: "late", store: own.url });
+  const stored = (count) => until(() => limiter.peek("ada"), ({ degraded, remaining }) => !degraded && remaining === count - 1);
+  await stored(3);
+  own.server.kill("SIGSTOP");
+  const decision = await limiter.check("ada");
+  own.server.kill("SIGCONT");
+  await stored(2);
+  await limiter.refund("ada", decision);
+  await stored(3);
+});
+
 test("while Redis is stopped this process counts, and a refund goes to the limiter that counted", async (context) => {
   const own = await startRedis();
   context.after(() => own.server.kill("SIGKILL"));
