@@ -184,12 +184,16 @@ os.wait()
 
 def test_a_child_does_not_hold_the_port_of_its_parent() -> None:
     program = """
-port, parent = int(cluster.address.split(":")[1]), os.getpid()
+port, end = int(cluster.address.split(":")[1]), time.monotonic() + 30
 if os.fork() != 0:
     os._exit(0)
-while os.getppid() == parent:
-    time.sleep(0.01)
-with socket.create_server(("127.0.0.1", port)):
-    print("free")
+# The port is in use until the parent has exited. If the child held it, it would never become free.
+while time.monotonic() < end:
+    try:
+        socket.create_server(("127.0.0.1", port)).close()
+        print("free")
+        break
+    except OSError:
+        time.sleep(0.01)
 """
     assert said(DECIDER + program, "-Wignore") == "free\n"
