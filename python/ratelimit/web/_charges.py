@@ -8,7 +8,7 @@ from .._ratelimit import Decision, _Terms
 from ._function import Callback
 from ._limiters import AnyLimiter, only_counts
 from ._report import report_once
-from ._settling import MAX_COST, needs_loop, roll_back, settle, settle_now
+from ._settling import MAX_COST, Outcome, needs_loop, roll_back, settle, settle_now
 
 if TYPE_CHECKING:
     from ._rule import Rule
@@ -18,10 +18,10 @@ Entry: TypeAlias = tuple[_Terms, Decision | None]
 
 State: TypeAlias = Literal["held", "refunded", "closed"]
 """A charge is `held` at first. If `refund_if` has `refunded` it, the handler can still settle it. It is `closed` for
-good by the handler's first `settle` or `refund`, by its own denial, and by a rollback.
+good by the handler's first `settle`, `refund` or `reset`, by its own denial, and by a rollback.
 """
 
-Correction: TypeAlias = tuple[AnyLimiter, Key, Decision, int | None]
+Correction: TypeAlias = tuple[AnyLimiter, Key, Decision | None, Outcome]
 """The arguments of `settle`."""
 
 
@@ -85,13 +85,20 @@ class Charges:
             if refund_if is None or not charge.decision or charge.state != "held":
                 continue
             if await should_refund(refund_if, status, can_wait) and self._change(charge, ("held",), "refunded"):
-                self._postpone(charge, charge.decision, None)
+                self._postpone(charge, None)
 
     def correct(self, limit: object, cost: int | None) -> None:
         """Settles the charges of a limit at `cost`, or refunds them if that is None."""
         for charge in self.charges:
             if limit in charge.owners and (before := self._change(charge, ("held", "refunded"), "closed")):
                 self._correct(charge, cost, is_refunded=before == "refunded")
+
+    def reset(self, limit: object) -> None:
+        """Resets the keys of a limit's charges. A later refund would release the permits of newer requests."""
+        for charge in self.charges:
+            if limit in charge.owners:
+                self._change(charge, ("held", "refunded"), "closed")
+                self._send(charge, "reset")
 
     def _correct(self, charge: Charge, cost: int | None, is_refunded: bool) -> None:
         decision = charge.decision
@@ -107,10 +114,13 @@ class Charges:
         if cost and is_refunded and decision.decided_by != "nobody":
             # The limiter subtracts the estimate, which the request has got back already.
             cost = min(cost + decision.cost, MAX_COST)
+        self._send(charge, cost)
+
+    def _send(self, charge: Charge, cost: Outcome) -> None:
         if self.will_flush and needs_loop(charge.limiter):
-            self._postpone(charge, decision, cost)
+            self._postpone(charge, cost)
         else:
-            settle_now(charge.limiter, charge.key, decision, cost)
+            settle_now(charge.limiter, charge.key, charge.decision, cost)
 
     async def flush(self, can_wait: bool) -> None:
         """Sends the corrections that are due to their stores."""
@@ -123,9 +133,9 @@ class Charges:
         while self.due and (arguments := self._next_due()):
             settle_now(*arguments)
 
-    def _postpone(self, charge: Charge, decision: Decision, cost: int | None) -> None:
+    def _postpone(self, charge: Charge, cost: Outcome) -> None:
         with self._lock():
-            self.due += ((charge.limiter, charge.key, decision, cost),)
+            self.due += ((charge.limiter, charge.key, charge.decision, cost),)
         self.may_refund = True
 
     def _next_due(self) -> Correction | None:

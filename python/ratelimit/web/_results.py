@@ -1,47 +1,40 @@
 """Tells Django views from other decorated functions, whose callers would take a 429 response for a truthy result."""
 
 import functools
-from collections.abc import Iterator
-from inspect import isfunction, unwrap
+from inspect import isfunction
 from typing import Any, NoReturn
 from weakref import WeakKeyDictionary
 
-from django.views import View
-
+from ._django_routes import Role, layers
 from ._report import report_once
-from .routes import handler_of, undecorated
 
 
 class Results:
     """What a function with `@limit.django` is known to return."""
 
-    __slots__ = ("are_responses", "has_raised", "name")
+    __slots__ = ("are_responses", "has_raised", "has_returned_data", "name")
 
     def __init__(self, function: Any) -> None:
         self.name = f"{function.__module__}.{getattr(function, '__qualname__', type(function).__name__)}"
         self.are_responses: bool | None = None
         """None while that is unknown, and False for good after a result that was not a response."""
-        self.has_raised = False
+        self.has_raised = self.has_returned_data = False
         # The annotations of a wrapper are those of the wrapped function, whose result it may convert.
         annotations = {} if hasattr(function, "__wrapped__") else getattr(function, "__annotations__", {})
         if annotations.get("return") in (bool, "bool"):
-            self.record(is_response=False)
+            self.are_responses = False
 
     def record(self, is_response: bool) -> bool:
         """Notes a result, and returns `is_response`."""
-        if not is_response:
-            self.are_responses = False
-            warn_of_helper(self.name)
-        elif self.are_responses is None:
-            self.are_responses = True
+        self.are_responses = is_response and self.are_responses is not False
         return is_response
 
-    def raises_denials(self, request: Any) -> bool:
-        """Returns whether a denial must be raised, because the caller may take a returned one for success."""
+    def raises_denials(self, role: Role, request: Any) -> bool:
+        """Returns whether a denial must be raised, because the caller may take a returned one for a result."""
         if self.are_responses is None:
             # A check that raises for a wrong password may never have returned, and its caller ignores the result.
             # Without a resolved URL, the caller is a test of a view.
-            return self.has_raised and getattr(request, "resolver_match", None) is not None
+            return role is Role.OPERATION or (self.has_raised and getattr(request, "resolver_match", None) is not None)
         return not self.are_responses
 
 
@@ -50,13 +43,6 @@ def warn_of_helper(name: str) -> None:
         f"wrong_result: {name} has @limit.django but is not a view, so its denials are raised as RateLimited. Put the "
         "limit on the view, or use limiter.guard(key) in the function"
     )
-
-
-def layers(function: Any) -> Iterator[Any]:
-    """Yields a callable and each one that its decorators wrap."""
-    yield function
-    while isfunction(function) and (function := vars(function).get("__wrapped__")):
-        yield function
 
 
 of_methods: "WeakKeyDictionary[Any, Results]" = WeakKeyDictionary()
@@ -70,41 +56,6 @@ def results_of(function: Any) -> Results:
     if not isfunction(method) or method.__name__ == "dispatch":
         return Results(function)
     return of_methods.get(method) or of_methods.setdefault(method, Results(method))
-
-
-def is_routed(function: Any, request: Any) -> bool:
-    """Returns whether a function is the view that the request's URL resolved to, or a handler of that view's class."""
-    view = getattr(getattr(request, "resolver_match", None), "func", None)
-    if hasattr(view, "view_class") and getattr(function, "__name__", "") in ("dispatch", *View.http_method_names):
-        return True
-    return any(layer is function for layer in layers(view))
-
-
-def is_entry_of_route(function: Any, first: object, request: Any) -> bool:
-    """Returns whether Django calls a function on the way to the request's handler. `first` is its first argument."""
-    match = getattr(request, "resolver_match", None)
-    # Without a resolved URL no handler is running: the caller is a middleware, or a test of a view.
-    if match is None or any(layer is function for layer in layers(match.func)):
-        return True
-    view_class, action = class_and_action(match.func, request.method)
-    if type(instance_of(function, first)) is view_class:
-        handlers = (getattr(view_class, "dispatch", None), handler_of(view_class, action))
-        return any(undecorated(handler) is undecorated(function) for handler in handlers)
-    # The `api_view` of REST framework hides its function in a class of the same name.
-    names = [(getattr(each, "__module__", None), getattr(each, "__name__", None)) for each in (function, view_class)]
-    return view_class is not None and names[0] == names[1]
-
-
-def class_and_action(view: Any, method: str) -> tuple[Any, str]:
-    """Returns a view's class or None, and the HTTP method or, in a viewset of REST framework, its action."""
-    view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
-    return view_class, getattr(view, "actions", {}).get(method.lower(), method)
-
-
-def instance_of(method: Any, first: object) -> object:
-    """Returns the instance of a method: its first argument, unless it is already bound."""
-    bound = unwrap(method, stop=lambda function: isinstance(function, functools.partial))
-    return getattr(getattr(bound, "func", bound), "__self__", first)
 
 
 class Suspect:

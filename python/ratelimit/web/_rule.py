@@ -16,7 +16,7 @@ from ._request import Request
 from ._workers import warn_of_workers
 from .exchange import Denial, Exchange
 from .keys import by_ip, source_of
-from .options import Options, refunds_of
+from .options import Options, methods_of, refunds_of
 
 Attached: TypeAlias = tuple[AnyLimiter, _Terms, bool]
 """A limiter, its HTTP settings, and whether other processes can share its counters."""
@@ -49,6 +49,7 @@ class Rule:
         self.reported: set[str] = set()
         """The warnings that are logged once for each limit, because limits without a name have the same message."""
         self.per_route = options.get("per_route", False)
+        self.methods = methods_of(options.get("methods"))
         self._by_policies: dict[object, Attached] = {}
         self._by_limiter: WeakKeyDictionary[AnyLimiter, _Terms] = WeakKeyDictionary()
         self._by_rule: WeakKeyDictionary[Rule, Rule] = WeakKeyDictionary()
@@ -66,7 +67,7 @@ class Rule:
         attached = self._attached
         if attached is None:
             chosen = await cast(Callback, self.limit).call(request.can_wait, request.given())
-            plan = self._read_plan(chosen)
+            plan = self._read_plan(chosen, request.method)
             if not isinstance(plan, tuple):
                 if plan is None:
                     return None
@@ -91,6 +92,10 @@ class Rule:
             self._reserve_names(exchange, terms)
             exchange.charges.append(charge)
             return None
+        if exchange.is_preview:
+            if self.dry_run or only_counts(limiter) or (decision := limiter.peek(key, cost)):
+                return None
+            return await exchange.deny(request, (terms, decision), key)
         if type(limiter) is SharedLimiter:
             # `memory://` never waits, so it needs no `acheck` unless a test or a tracer has patched that.
             is_async = is_shared or getattr(limiter.acheck, "__func__", None) is not ACHECK
@@ -204,7 +209,7 @@ class Rule:
             # Only a warning: the function may never return a policy string.
             report_once(f"wrong_option: requests fail when {self.limit} returns a limit: {error}")
 
-    def _read_plan(self, chosen: Any) -> "Attached | Rule | None":
+    def _read_plan(self, chosen: Any, method: str) -> "Attached | Rule | None":
         """Resolves the result of the plan function."""
         if chosen is None:
             return None
@@ -215,11 +220,11 @@ class Rule:
             )
         if isinstance(chosen, (Limiter, SharedLimiter)):
             return self._read_limiter(chosen)
-        rule = getattr(chosen, "_rule", None)
-        if not isinstance(rule, Rule):
+        if not isinstance(getattr(chosen, "_rule", None), Rule):
             raise TypeError(f"limit returned {type(chosen).__name__}, must return text, a Limiter, a RateLimit or None")
-        if not chosen.enabled:
+        if not chosen._applies_to(method):
             return None
+        rule = chosen._rule
         return self._by_rule.get(rule) or self._by_rule.setdefault(rule, self._complete(rule))
 
     def _read_limiter(self, chosen: AnyLimiter) -> Attached:

@@ -1,5 +1,7 @@
 """The calls to a limiter that roll back, refund or settle a decision, from sync or async code."""
 
+from typing import Literal, TypeAlias
+
 from .._limiter import Key, Limiter
 from .._ratelimit import Decision
 from .._shared import SharedLimiter
@@ -9,6 +11,9 @@ from ._limiters import AnyLimiter, has_async_client, only_counts
 from ._report import report_once
 
 MAX_COST = 2**32 - 1
+
+Outcome: TypeAlias = int | Literal["reset"] | None
+"""A request's true cost, a reset of its key, or None for a refund."""
 
 
 def check_true_cost(cost: int) -> None:
@@ -41,25 +46,25 @@ async def roll_back(limiter: AnyLimiter, key: Key, decision: Decision, can_wait:
     )
 
 
-async def settle(limiter: AnyLimiter, key: Key, decision: Decision, cost: int | None, can_wait: bool) -> None:
-    """Settles a decision at `cost`, or refunds it if that is None. An error must not discard the handler's response."""
+async def settle(limiter: AnyLimiter, key: Key, decision: Decision | None, cost: Outcome, can_wait: bool) -> None:
+    """Applies an outcome. Only a reset needs no decision. An error must not discard the handler's response."""
+    name = "reset" if cost == "reset" else "refund" if cost is None else "settle"
+    arguments = (key,) if cost == "reset" else (key, decision) if cost is None else (key, decision, cost)
     try:
         if only_counts(limiter):
-            name = "refund" if cost is None else "settle"
             report_once(f"ignored_option: {name} has no effect, because the store only counts. Use another store")
         elif can_wait and isinstance(limiter, SharedLimiter):
-            await (limiter.arefund(key, decision) if cost is None else limiter.asettle(key, decision, cost))
+            await getattr(limiter, f"a{name}")(*arguments)
         elif has_async_client(limiter):
             wait_for(settle(limiter, key, decision, cost, True))
-        elif cost is None:
-            limiter.refund(key, decision)
         else:
-            limiter.settle(key, decision, cost)
+            getattr(limiter, name)(*arguments)
     except Exception as error:
-        report_once(f"refund_failed: the limiter raised {type(error).__name__}, so a request keeps its cost", error)
+        code = "reset_failed" if cost == "reset" else "refund_failed"
+        report_once(f"{code}: the limiter raised {type(error).__name__}, so a request keeps its cost", error)
 
 
-def settle_now(limiter: AnyLimiter, key: Key, decision: Decision, cost: int | None) -> None:
+def settle_now(limiter: AnyLimiter, key: Key, decision: Decision | None, cost: Outcome) -> None:
     """Settles a decision from sync code: in a new task if that would block an event loop, and otherwise in place."""
     if would_block_loop(limiter):
         from .._tasks import current

@@ -83,7 +83,8 @@ def route_among(routes: Iterable[Any], scope: Scope, prefix: str) -> Route:
             continue
         path = prefix + str(getattr(route, "path", None) or getattr(route, "host", ""))
         apps = list(layers(getattr(route, "app", None)))
-        exemption = exemption_of(*apps)
+        method = scope.get("method", "GET")
+        exemption = exemption_of(method, *apps)
         # A Mount does not see the routes of an application that is wrapped in a middleware.
         if inner := next((app.routes for app in apps if isinstance(app, (Starlette, Router))), None):
             found = route_among(inner, {**scope, **child_scope}, path)
@@ -91,8 +92,8 @@ def route_among(routes: Iterable[Any], scope: Scope, prefix: str) -> Route:
         view = getattr(route, "endpoint", None)
         exemption = max(
             exemption,
-            exemption_of_view(view, view if isinstance(view, type) else None, scope.get("method", "GET")),
-            exemption_of(*dependencies_of(getattr(route, "dependant", None))),
+            exemption_of_view(view, view if isinstance(view, type) else None, method),
+            exemption_of(method, *dependencies_of(getattr(route, "dependant", None))),
         )
         name = " ".join([*sorted(getattr(route, "methods", None) or ()), path or "/"])
         return Route(name, exemption, any(isinstance(app, StaticFiles) for app in apps), path)

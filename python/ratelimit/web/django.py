@@ -17,24 +17,15 @@ from django.views.static import serve
 
 from .._guard import RateLimited
 from ..exception import RateLimitException
+from ._django_routes import Role, class_and_action, instance_of, markable, operation_of, plain_route, role_of
 from ._function import run
 from ._report import report_once
 from ._request import EnvironRequest, Header, ScopeRequest, carrier
-from ._results import (
-    Results,
-    class_and_action,
-    clear_suspicion,
-    instance_of,
-    is_entry_of_route,
-    is_routed,
-    is_suspect,
-    results_of,
-    suspect,
-)
+from ._results import Results, clear_suspicion, is_suspect, results_of, suspect, warn_of_helper
 from ._targets import FOR_ONE_VIEW
 from .exchange import NAME, Denial, Exchange, Withdrawn, as_text
 from .limit import RateLimit, limit_of
-from .routes import NO_ROUTE, Exemption, Route, exemption_of_view
+from .routes import NO_ROUTE, Exemption, Route, exemption_of
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -42,6 +33,10 @@ R = TypeVar("R")
 UNUSED_SETTING = (
     'missing_middleware: the setting RATELIMIT has no effect. Add "ratelimit.web.django.RateLimitMiddleware" to '
     "MIDDLEWARE"
+)
+NINJA_WITHOUT_MIDDLEWARE = (
+    "missing_middleware: limits in Django Ninja hold, but allowed requests get no RateLimit headers and no refund_if. "
+    'Add "ratelimit.web.django.RateLimitMiddleware" to MIDDLEWARE'
 )
 
 
@@ -69,32 +64,73 @@ class DjangoRequest(EnvironRequest):
         if not match:
             return NO_ROUTE
         view = match.func
-        view_class, method = class_and_action(view, self.method)
+        view_class, _ = class_and_action(view, self.method)
         throttles = getattr(view, "initkwargs", {}).get("throttle_classes", getattr(view_class, "throttle_classes", ()))
         limits = (
             [getattr(throttle, "__self__", None) or getattr(throttle, "_limit", None) for throttle in throttles]
             if isinstance(throttles, (list, tuple))
             else []
         )
-        is_replaced = any(isinstance(limit, RateLimit) and limit._is_replacing for limit in limits)
+        is_replaced = any(isinstance(limit, RateLimit) and limit._replaces_defaults(self.method) for limit in limits)
         is_static = view is serve or getattr(view, "__module__", "") == "django.contrib.staticfiles.views"
         # i18n_patterns prefixes the route with the language, which would give each language its own counter.
-        name = match.route.removeprefix(f"{getattr(request, 'LANGUAGE_CODE', '')}/")
+        name = plain_route(match).removeprefix(f"{getattr(request, 'LANGUAGE_CODE', '')}/")
         of_throttles = Exemption.OVERRIDABLE if is_replaced else Exemption.NONE
-        exemption = max(of_throttles, exemption_of_view(view, view_class, method))
+        exemption = max(of_throttles, exemption_of(self.method, *markable(view, self.method)))
         return Route(f"/{name}", exemption, is_static, f"/{name}")
 
 
 class DecoratedRequest(DjangoRequest):
     """A request in a function with `@limit.django`."""
 
-    __slots__ = ("first", "function")
+    __slots__ = ("first", "function", "results")
     function: Any
     first: object
     """The function's first argument."""
+    results: Results
+
+    def recognize(self) -> Role:
+        """Returns the function's role, and records that a view returns responses. Most requests never need it."""
+        role = role_of(self.function, self.first, self._given)
+        if role in (Role.ENTRY, Role.DELEGATE):
+            self.results.record(is_response=True)
+        return role
+
+    def returns_responses(self) -> bool:
+        self.recognize()
+        return self.results.are_responses is True
 
     def is_on_way_in(self) -> bool:
-        return is_entry_of_route(self.function, self.first, self._given)
+        # Without a resolved URL no handler is running: the caller is a middleware, or a test of a view.
+        return getattr(self._given, "resolver_match", None) is None or self.recognize() in (Role.ENTRY, Role.OPERATION)
+
+    def warn_of_data(self, has_middleware: bool) -> None:
+        """Warns at the function's first result that is not a response."""
+        if not self.results.has_returned_data:
+            self.results.has_returned_data = True
+            if self.recognize() is not Role.OPERATION:
+                warn_of_helper(self.results.name)
+            elif not has_middleware:
+                report_once(NINJA_WITHOUT_MIDDLEWARE)
+
+    def exception_for(self, denial: Denial) -> "AnsweredRequest | None":
+        """Returns the exception to raise, or None if the function can return its denial."""
+        role, request = self.recognize(), self._given
+        if not self.results.raises_denials(role, request):
+            return None
+        # Both frameworks would pass the exception to the application's handler, which may respond with 500.
+        if role is Role.OPERATION:
+            operation_of(request.resolver_match.func, request.method).api.add_exception_handler(DeniedView, respond)
+            return DeniedView(denial)
+        if role is not Role.UNKNOWN and (view := getattr(request, "parser_context", {}).get("view")):
+            handle = view.handle_exception
+            view.handle_exception = lambda error: (
+                respond(request, error) if type(error) is DeniedView else handle(error)
+            )
+            return DeniedView(denial)
+        if self.results.are_responses is False:
+            warn_of_helper(self.results.name)
+        return AnsweredRequest(denial)
 
 
 class AnsweredRequest(RateLimited):
@@ -106,6 +142,10 @@ class AnsweredRequest(RateLimited):
 
     def __str__(self) -> str:
         return "the request has no key" if self.decision is None else super().__str__()
+
+
+class DeniedView(AnsweredRequest):
+    """The denial of a view that returns data. A decorator above it, such as `paginate`, cannot pass a response on."""
 
 
 class RateLimitMiddleware:
@@ -162,11 +202,9 @@ class RateLimitMiddleware:
         """
         if not isinstance(raised, (RateLimited, RateLimitException)):
             return None
-        exchange = carrier(request)[NAME]
         if isinstance(raised, AnsweredRequest):
-            exchange.denial = raised.denial
-            return response_of(raised.denial)
-        return response_of(exchange.deny_raised(raised, EnvironRequest(request.META, request)))
+            return respond(request, raised)
+        return response_of(carrier(request)[NAME].deny_raised(raised, EnvironRequest(request.META, request)))
 
 
 def limit_of_settings() -> RateLimit | None:
@@ -204,13 +242,11 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
                 f"{results.name} has @limit.django, but was called without Django's request. Pass it the request. "
                 + FOR_ONE_VIEW
             )
-        if results.are_responses is None and is_routed(view, request):
-            results.record(is_response=True)
         first = args[0] if args else request
         can_wait = is_async or (is_dispatch and bool(getattr(instance_of(view, first), "view_is_async", False)))
         decorated = DecoratedRequest(cast(HttpRequest, request).META, request, can_wait)
-        decorated.function, decorated.first = view, first
-        coroutine = handle_request(decorated, limit, lambda _: view(*args, **options), results)
+        decorated.function, decorated.first, decorated.results = view, first, results
+        coroutine = handle_request(decorated, limit, lambda _: view(*args, **options), decorated)
         return coroutine if can_wait else run(coroutine)
 
     limit._mark(limited)
@@ -223,13 +259,13 @@ async def handle_request(
     checked: DjangoRequest,
     limit: RateLimit | None,
     get_response: Callable[[HttpRequest], Any],
-    results: Results | None = None,
+    decorated: DecoratedRequest | None = None,
 ) -> Any:
     """Applies a limit to a request and returns the response. Without an event loop, `get_response` is sync.
 
-    `results` describes a decorated function. It is None for the middleware.
+    `decorated` is the same request if the limit is a decorator, and None for the middleware.
     """
-    request, can_wait, is_default = checked.given(), checked.can_wait, results is None
+    request, can_wait, is_default = checked.given(), checked.can_wait, decorated is None
     held = carrier(request)
     exchange = held.get(NAME) or held.setdefault(NAME, Exchange())
     is_outermost, is_nested = not exchange.has_sender, exchange.is_in_django
@@ -249,12 +285,12 @@ async def handle_request(
                     response = await response
             except AnsweredRequest as raised:
                 # Without the middleware, a view responds in its place.
-                if not (is_outermost and results and results.are_responses):
+                if not (is_outermost and decorated and decorated.returns_responses()):
                     raise
                 response, exchange.denial = response_of(raised.denial), raised.denial
             except Exception:
-                if results:
-                    results.has_raised = True
+                if decorated and decorated.results.are_responses is None and not decorated.returns_responses():
+                    decorated.results.has_raised = True
                 raise
             finally:
                 if not is_default:
@@ -263,23 +299,24 @@ async def handle_request(
                 exchange.recognize(response)
             if is_suspect(response):
                 # An inner function's denial says nothing about what this one returns.
-                if results is None or results.are_responses:
+                if decorated is None or decorated.returns_responses():
                     clear_suspicion(response)
-            elif results and not results.record(isinstance(response, HttpResponseBase)):
+            elif decorated and not decorated.results.record(isinstance(response, HttpResponseBase)):
+                decorated.warn_of_data(has_middleware=not is_outermost)
                 # A later call may have a response to add the headers to.
                 exchange.has_sender = not is_outermost
                 return response
-        elif results and results.raises_denials(request):
+        elif decorated and (exception := decorated.exception_for(denial)):
             exchange.denial = earlier
-            raise AnsweredRequest(denial)
+            raise exception
         else:
             response = response_of(denial)
             if not is_outermost and not is_default:
                 # Only Django can tell one response from another. A middleware may rewrite that of a route's denial.
                 own = response if is_nested and not checked.is_on_way_in() else None
                 exchange.withdraw(Withdrawn(denial, response.status_code, own), earlier)
-            if results and results.are_responses is None:
-                suspect(response, results, AnsweredRequest(denial))
+            if decorated and decorated.results.are_responses is None:
+                suspect(response, decorated.results, AnsweredRequest(denial))
             # Django renders a template response only if a view returns it.
             if is_default and hasattr(response, "render"):
                 response = await sync_to_async(response.render)() if can_wait else response.render()
@@ -303,6 +340,15 @@ def check_setting_is_used() -> None:
     is_listed = any("ratelimit" in name.lower() for name in settings.MIDDLEWARE)
     if getattr(settings, "RATELIMIT", None) is not None and not is_listed:
         report_once(UNUSED_SETTING)
+
+
+def respond(request: HttpRequest, raised: AnsweredRequest) -> Any:
+    """Returns the response for a raised denial. It has its headers, because there may be no middleware to add them."""
+    exchange, response = carrier(request)[NAME], response_of(raised.denial)
+    exchange.denial = raised.denial
+    for name, value in exchange.merge(as_text(raised.denial.headers), response.items()):
+        response[name] = value
+    return response
 
 
 def response_of(denial: Denial) -> Any:

@@ -1,5 +1,8 @@
 """The throttle for Django REST framework views."""
 
+import functools
+import math
+from contextlib import suppress
 from typing import Any, NoReturn
 
 from rest_framework.exceptions import PermissionDenied, Throttled
@@ -7,10 +10,10 @@ from rest_framework.request import Request
 from rest_framework.settings import api_settings
 from rest_framework.throttling import BaseThrottle
 
+from ._django_routes import class_and_action
 from ._function import run
 from ._report import report_once
 from ._request import carrier
-from ._results import class_and_action
 from .django import DjangoRequest, response_of
 from .exchange import NAME, Denial, Exchange, Withdrawn
 from .limit import RateLimit
@@ -65,17 +68,19 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         if exchange is None:
             exchange = held[NAME] = Exchange()
             report_once(MISSING_MIDDLEWARE)
-        # The framework calls every throttle, even after one has denied the request.
-        if exchange.denial is not None:
-            return False
-        is_default = getattr(view, "throttle_classes", None) is api_settings.DEFAULT_THROTTLE_CLASSES
+        is_default = has_default_throttles(view)
         throttled = ThrottledRequest(request._request.META, request)
         throttled.view = view
+        # The framework calls every throttle, even after one has denied the request, and reports the longest wait.
+        if exchange.denial is not None:
+            self._wait = self._preview(throttled, is_default)
+            return False
         denial = run(self._limit.decide(throttled, exchange, is_default))
         if denial is None:
             return True
-        wait = dict[bytes, bytes](denial.headers).get(b"retry-after")
-        self._wait = float(wait) if wait else None
+        self._wait = wait_of(denial)
+        if hasattr(view, "throttled"):
+            send_longest_wait(view, denial)
         if denial.custom is not None:
             # A throttle cannot return a response. The view instance is per request and handles the denial next, so
             # override its handler.
@@ -94,6 +99,47 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
     def wait(self) -> float | None:  # pyright: ignore[reportIncompatibleMethodOverride]
         """Returns the seconds until a retry can succeed, or None if waiting cannot help."""
         return self._wait
+
+    def _preview(self, request: ThrottledRequest, is_default: bool) -> float | None:
+        """Returns the wait if the limit is spent too. It takes no permit, and cannot turn the denial into an error."""
+        preview = Exchange()
+        preview.is_preview = True
+        with suppress(Exception):
+            if denial := run(self._limit.decide(request, preview, is_default)):
+                return wait_of(denial)
+        return None
+
+
+def has_default_throttles(view: Any) -> bool:
+    throttles = getattr(view, "throttle_classes", None)
+    # After `override_settings` the setting is a new list, and views keep the one that `APIView` has read.
+    return throttles is api_settings.DEFAULT_THROTTLE_CLASSES or throttles is api_view().throttle_classes
+
+
+@functools.cache
+def api_view() -> Any:
+    """Returns `APIView`. It imports the default throttles, so this module must load without it."""
+    from rest_framework.views import APIView
+
+    return APIView
+
+
+def wait_of(denial: Denial) -> float | None:
+    wait = dict[bytes, bytes](denial.headers).get(b"retry-after")
+    return float(wait) if wait else None
+
+
+def send_longest_wait(view: Any, denial: Denial) -> None:
+    """Puts the wait that the framework computes over all throttles, including its own, into the denial's headers."""
+    raise_denial = view.throttled
+
+    def throttled(request: Request, wait: float | None) -> Any:
+        for index, (name, _) in enumerate(denial.headers):
+            if wait and name == b"retry-after":
+                denial.headers[index] = name, b"%d" % math.ceil(wait)
+        return raise_denial(request, wait)
+
+    view.throttled = throttled
 
 
 def withdraw_with_response(view: Any, exchange: Exchange, denial: Denial) -> None:

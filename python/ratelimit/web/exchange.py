@@ -12,6 +12,7 @@ from ..exception import RateLimitException
 from ._charges import Charges, Entry
 from ._report import report_once
 from ._request import ACCEPT, Request, carrier
+from ._settling import Outcome
 
 T = TypeVar("T")
 
@@ -92,6 +93,8 @@ class Exchange(Charges):
     is_in_django = False
     """Whether Django's middleware or a decorated function is running, and will see the response."""
     is_finalized = False
+    is_preview = False
+    """Whether limits only report their denial, and take no permits."""
 
     async def deny(self, request: Request, entry: Entry, key: Key | None = None) -> Denial:
         """Denies a request by a limit. Only a denial on the way in rolls back the outer limits."""
@@ -192,11 +195,14 @@ def decisions(request: object) -> list[Decision]:
     return [charge.decision for charge in exchange.charges if charge.decision is not None] if exchange else []
 
 
-def close_charges(request: object, limit: object, cost: int | None) -> None:
-    """Implements `RateLimit.settle`, and `RateLimit.refund` if `cost` is None."""
+def close_charges(request: object, limit: object, cost: Outcome) -> None:
+    """Implements `settle`, `refund` and `reset` of `RateLimit`."""
     held = carrier(request)
     if exchange := held.get(NAME) or held.get(FINISHED):
-        exchange.correct(limit, cost)
+        if cost == "reset":
+            exchange.reset(limit)
+        else:
+            exchange.correct(limit, cost)
 
 
 UNNAMED = _Terms("1/second", [], "off", 429)

@@ -7,6 +7,8 @@ import math
 import weakref
 from collections.abc import Callable, Iterator
 from itertools import chain
+from threading import Lock
+from types import SimpleNamespace
 from typing import Any, ParamSpec, TypeVar, cast
 
 from flask import Blueprint, Flask, Response, after_this_request, current_app, has_request_context, request
@@ -32,6 +34,9 @@ wrappers: "weakref.WeakKeyDictionary[Any, weakref.ref[Any]]" = weakref.WeakKeyDi
 checked_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
 bypassing_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
 
+HAS_SIGNALS = hasattr(request_started, "receivers")
+"""Before Flask 2.3, signals need the optional package blinker."""
+
 
 class FlaskRequest(EnvironRequest):
     """The current request."""
@@ -53,7 +58,7 @@ class FlaskRequest(EnvironRequest):
             blueprint = current_app.blueprints.get(name)
             if blueprint is self.group:
                 break
-            exemption = max(exemption, exemption_of(blueprint))
+            exemption = max(exemption, exemption_of(self.method, blueprint, marks_of(current_app).get(blueprint)))
         is_static = endpoint.rpartition(".")[2] == "static" and "filename" in (request.view_args or ())
         return Route(endpoint, exemption, is_static, str(request.url_rule))
 
@@ -77,6 +82,14 @@ class RefusedRequest(TooManyRequests):
         self.refusal = denial
         self.decision = denial.decision
         self.key = denial.key
+
+
+class LimitedRequest(RateLimited):
+    """The error passed to the handler for `RateLimited`."""
+
+    def __init__(self, denial: Denial) -> None:
+        super().__init__(denial.decision, denial.key)
+        self.refusal = denial
 
 
 class AnsweredRequest(RateLimited, HTTPException):
@@ -106,20 +119,54 @@ def limit_target(limit: RateLimit, target: Any) -> Any:
     return target
 
 
-def limit_app(limit: RateLimit, app: Flask | Blueprint) -> None:
+def limit_app(limit: RateLimit, app: Flask | Blueprint, blueprint: Blueprint | None = None) -> None:
     """Implements `RateLimit.init_app`."""
     limit.need_plain_functions("Flask")
 
     def check_group() -> Response | None:
-        denial = check(limit, app)
-        return None if denial is None else response_of(denial)
+        return check(limit, blueprint or app)
 
-    app.before_request(check_group)
+    if blueprint is None:
+        app.before_request(check_group)
+        if isinstance(app, Blueprint):
+            limit._mark(app)
+    elif isinstance(app, Flask) and isinstance(blueprint, Blueprint):
+        add_blueprint_hook(app, blueprint, check_group)
+        limit._mark(marks_of(app).setdefault(blueprint, SimpleNamespace()))
+    else:
+        raise TypeError(f"blueprint is {blueprint!r} in {app!r}, must be a Blueprint in a Flask application")
+    handle_denials(app)
+
+
+def marks_of(app: Flask) -> dict[Blueprint | None, object]:
+    """Returns what is marked in place of each blueprint, which other applications may use without the limit."""
+    marks: dict[Blueprint | None, object] = app.extensions.setdefault("ratelimit.marks", {})
+    return marks
+
+
+def add_blueprint_hook(app: Flask, blueprint: Blueprint, hook: Callable[[], Any]) -> None:
+    """Adds a `before_request` hook for one application. Only at its first request are all blueprints registered."""
+    lock, is_added = Lock(), False
+
+    @app.before_request
+    def add_once() -> None:
+        nonlocal is_added
+        with lock:
+            if not is_added:
+                is_added = True
+                names = [name for name, registered in app.blueprints.items() if registered is blueprint]
+                for name in names:
+                    app.before_request_funcs.setdefault(name, []).append(hook)
+                if not names:
+                    report_once(f"not_attached: the blueprint {blueprint.name} has a limit, but is not registered")
+
+
+def handle_denials(app: Flask | Blueprint) -> None:
+    """Turns the denials that views raise into 429 responses."""
     for raised in (RateLimited, RateLimitException):
         if raised not in app.error_handler_spec[None][None]:
             app.register_error_handler(raised, rate_limited)
     if isinstance(app, Blueprint):
-        limit._mark(app)
         app.record_once(lambda state: catch_denials(state.app))
     else:
         catch_denials(app)
@@ -197,11 +244,12 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
         finally:
             exchange.mark_served(first_charge)
 
-    request_started.connect(bypass_error_handlers)
+    if HAS_SIGNALS:
+        request_started.connect(bypass_error_handlers)
+        request_started.connect(check_order)
     limit._mark(limited)
     for function in layers(view):
         wrappers[function] = weakref.ref(limited)
-        request_started.connect(check_order)
     return cast(Callable[P, R], limited)
 
 
@@ -223,12 +271,13 @@ def layers(view: Any) -> Iterator[Any]:
         view = getattr(view, "__wrapped__", None)
 
 
-def check(limit: RateLimit, group: Flask | Blueprint) -> Denial | None:
+def check(limit: RateLimit, group: Flask | Blueprint) -> Response | None:
     """Checks the current request against the limit of an application or blueprint. Returns the denial, if any."""
     exchange, flask_request = current(group)
     if limit._override_defaults and limit._is_waived(flask_request):
         return None
-    return run(limit.decide(flask_request, exchange, True))
+    denial = run(limit.decide(flask_request, exchange, True))
+    return None if denial is None else response_of(denial)
 
 
 def rate_limited(raised: Exception) -> Response:
@@ -239,10 +288,10 @@ def rate_limited(raised: Exception) -> Response:
     Args:
         raised: The exception that the view raised.
     """
-    if isinstance(raised, RefusedRequest):
+    if isinstance(raised, (RefusedRequest, LimitedRequest)):
         return default_response(raised.refusal)
     exchange, flask_request = current()
-    return response_of(exchange.deny_raised(raised, flask_request))
+    return response_of(exchange.deny_raised(raised, flask_request), was_raised=True)
 
 
 def current(group: Flask | Blueprint | None = None, function: Any = None) -> tuple[Exchange, EnvironRequest]:
@@ -253,6 +302,8 @@ def current(group: Flask | Blueprint | None = None, function: Any = None) -> tup
         exchange = environ[NAME] = Exchange()
         exchange.has_sender = exchange.will_flush = True
         after_this_request(functools.partial(add_headers, exchange))
+        if not HAS_SIGNALS:
+            replace_signals(cast(Any, current_app)._get_current_object())
     flask_request = FlaskRequest(environ, request)
     flask_request.group, flask_request.function = group, function
     return exchange, flask_request
@@ -273,18 +324,33 @@ def add_headers(exchange: Exchange, response: Response) -> Response:
     return response
 
 
-@request_tearing_down.connect
-def settle_due_charges(_: Flask, **__: Any) -> None:
+def settle_due_charges(_: object, **__: Any) -> None:
     """Settles what `add_headers` did not: in debug and testing mode, a view's exception leaves no response."""
     if exchange := request.environ.get(NAME):
         exchange.stop_flushing()
 
 
-def response_of(denial: Denial) -> Response:
-    """Returns the response from `on_denied`, or else from the 429 handler, or else the default one."""
+if HAS_SIGNALS:
+    request_tearing_down.connect(settle_due_charges)
+
+
+def replace_signals(app: Flask) -> None:
+    """Does the work of the signals' receivers when an application first checks a limit."""
+    if app not in checked_apps:
+        check_order(app)
+        bypass_error_handlers(app)
+        app.teardown_request_funcs.setdefault(None, []).append(settle_due_charges)
+
+
+def response_of(denial: Denial, was_raised: bool = False) -> Response:
+    """Returns the response from `on_denied`, or else from an error handler, or else the default one."""
     custom = denial.custom
-    if custom is None and denial.status == 429 and (handler := handler_for_429()):
-        custom = current_app.ensure_sync(handler)(RefusedRequest(denial))
+    if custom is None and denial.status == 429:
+        if handler := handler_for(429, TooManyRequests):
+            custom = current_app.ensure_sync(handler)(RefusedRequest(denial))
+        # Flask has already passed a raised denial to that handler.
+        elif not was_raised and (handler := handler_for(None, RateLimited)):
+            custom = current_app.ensure_sync(handler)(LimitedRequest(denial))
     if not (callable(custom) or isinstance(custom, (str, bytes, dict, list, tuple, Iterator))):
         return default_response(denial.with_custom_body())
     # A copy, because the application may reuse its response, where our `Retry-After` would then pass for its own.
@@ -296,11 +362,11 @@ def response_of(denial: Denial) -> Response:
     return response
 
 
-def handler_for_429() -> Any:
-    """Returns the innermost handler registered specifically for 429. Flask's own lookup also finds generic ones."""
+def handler_for(status: int | None, error: type[Exception]) -> Any:
+    """Returns the application's innermost handler for exactly this error. Flask's lookup also finds generic ones."""
     handlers = current_app.error_handler_spec
     for name in (*request.blueprints, None):
-        if handler := handlers[name][429].get(TooManyRequests):
+        if (handler := handlers[name][status].get(error)) and (status or handler is not rate_limited):
             return handler
     return None
 

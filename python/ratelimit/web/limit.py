@@ -15,7 +15,7 @@ from ._settling import check_true_cost
 from ._targets import check_target, wrong_target
 from .exchange import Denial, Exchange, close_charges
 from .options import Options, check_options
-from .routes import MARK, Exemption, Marks
+from .routes import Exemption, Marks, mark_override
 
 if TYPE_CHECKING:
     from flask import Blueprint, Flask
@@ -68,6 +68,7 @@ class RateLimit:
         refund_if (Callable | range | list): Which responses are refunded: a function of the status, or statuses such as
             `range(200, 400)`.
         skip (Callable): A function of the request that returns True to bypass the limit.
+        methods (list): The HTTP methods that are limited, such as `["POST"]`. GET includes HEAD. Defaults to all.
         on_denied (Callable): A function of the request and the decision that returns a custom response or body (str,
             bytes, dict or list), or None for the default response.
         on_missing_key (str): What happens to a request without a key: `"allow"` lets it through, `"deny"` responds with
@@ -142,7 +143,7 @@ class RateLimit:
 
     @property
     def limiter(self) -> "Limiter | Any | None":
-        """The underlying limiter, for inspecting counters or resetting a key; None if a function selects it.
+        """The underlying limiter, for inspecting counters; None if a function selects it.
 
         It is a `SharedLimiter` if the limit was given one or has a `store`, and otherwise a `Limiter`.
         """
@@ -176,6 +177,17 @@ class RateLimit:
         """
         check_true_cost(cost)
         close_charges(request, self, cost)
+
+    def reset(self, request: object) -> None:
+        """Forgets the key that the current request was checked with, as after a successful login, and lifts its block.
+
+        Like `settle`, it is not awaited, and does nothing if the limit did not check the request. A later `refund` or
+        `settle` of the request has no effect.
+
+        Args:
+            request: The framework's request object, an ASGI scope or a WSGI environ.
+        """
+        close_charges(request, self, "reset")
 
     def asgi(self, app: Any) -> "RateLimitMiddleware":
         """Wraps an ASGI application in this limit: `app = limit.asgi(app)`.
@@ -241,13 +253,15 @@ class RateLimit:
 
         return limit_target(self, view)
 
-    def init_app(self, app: "Flask | Blueprint") -> None:
+    def init_app(self, app: "Flask | Blueprint", *, blueprint: "Blueprint | None" = None) -> None:
         """Limits every request to a Flask application or blueprint.
 
         It also turns a `RateLimited` raised by a view into a 429 response.
 
         Args:
             app: The application or blueprint.
+            blueprint: Limits only this blueprint of the application, and leaves the blueprint itself unchanged. Use it
+                in an application factory, before or after `register_blueprint`. Defaults to the whole application.
 
         Raises:
             TypeError: `app` is neither, or the limit has an async callback or store.
@@ -255,7 +269,7 @@ class RateLimit:
         check_target("init_app", app)
         from .flask import limit_app
 
-        limit_app(self, app)
+        limit_app(self, app, blueprint)
 
     @overload
     def django(self, view: ViewClass) -> ViewClass: ...
@@ -264,9 +278,11 @@ class RateLimit:
     def django(self, view: Any) -> Any:
         """Limits one Django view: `@limit.django`, or `limit.django(view)` in `urlpatterns`.
 
-        A denied view returns its 429. A function that has returned anything but a response, or is annotated to return
-        `bool`, is not a view: a warning is logged, and its denials are raised as `RateLimited`. Before its first
-        result, testing its 429 for truth raises the denial too, but ignoring it or comparing it with None does not.
+        In REST framework and Django Ninja, put it below `@api_view` or the operation's decorator.
+
+        A denied view responds with 429. If any other function has returned anything but a response, or is annotated to
+        return `bool`, a warning is logged, and its denials are raised as `RateLimited`. Before its first result,
+        testing its 429 for truth raises the denial too, but ignoring it or comparing it with None does not.
 
         Args:
             view: The view function, sync or async, or a `View` class.
@@ -319,10 +335,10 @@ class RateLimit:
             A coroutine that returns the denial, or None if the request may proceed.
         """
         rule = self._rule
-        if disabled_blocks or not self.enabled:
+        if disabled_blocks or not self.enabled or (rule.methods and not self._applies_to(request.method)):
             return rule.bypass(exchange)
         if self._override_defaults:
-            if exchange.has_default and self._is_replacing:
+            if exchange.has_default and not rule.dry_run:
                 report_once(NOT_REPLACED)
         elif is_default:
             if Marks.exist and self._is_waived(request):
@@ -339,15 +355,19 @@ class RateLimit:
         """Returns whether the request's route is exempt from this limit as a default."""
         return request.route().exemption >= self._waived_by
 
-    @property
-    def _is_replacing(self) -> bool:
-        """Whether this limit overrides the defaults. One that is disabled or a dry run leaves them in place."""
-        return self._override_defaults and self.enabled and not self._rule.dry_run
+    def _applies_to(self, method: str) -> bool:
+        """Returns whether the limit is enabled for an HTTP method. Flask and Django also route one in lower case."""
+        methods = self._rule.methods
+        return self.enabled and (methods is None or method.upper() in methods)
+
+    def _replaces_defaults(self, method: str) -> bool:
+        """Returns whether this limit overrides the defaults for an HTTP method. A dry run leaves them in place."""
+        return self._applies_to(method) and self._override_defaults and not self._rule.dry_run
 
     def _mark(self, view: object) -> None:
         """Marks a view as exempt from the default limits, if this limit overrides them."""
         if self._override_defaults:
-            vars(view).setdefault(MARK, self)
+            mark_override(view, self)
 
 
 def limit_of(

@@ -1,6 +1,7 @@
 """The options of `RateLimit`, and their validation."""
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+import re
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, Literal, TypeAlias, TypedDict
 
 from .._cluster import Cluster
@@ -30,6 +31,8 @@ class Options(TypedDict, total=False):
     """Which responses are refunded: a function of the status, or statuses such as `range(200, 400)`."""
     skip: Callable[[Any], bool | Awaitable[bool]] | Callable[[], bool | Awaitable[bool]] | None
     """A function of the request that returns True to bypass the limit."""
+    methods: Collection[str] | None
+    """The HTTP methods that are limited, such as `["POST"]`. GET includes HEAD. Defaults to all."""
     on_denied: Callable[[Any, Decision], Any] | None
     """A function of the request and the decision that returns a custom response or body (str, bytes, dict or list), or
     None for the default response.
@@ -95,6 +98,7 @@ def check_types(options: Mapping[str, Any]) -> None:
         "name": (lambda name: name is None or isinstance(name, str), "str"),
         "names": (lambda names: not isinstance(names, str) and is_list_of(str, names), "a list of str"),
         "skip": (is_function, function),
+        "methods": (lambda given: given is None or are_methods(given), 'a list of HTTP methods, such as ["POST"]'),
         "on_denied": (is_function, "a function of the request and the decision"),
         "on_missing_key": (lambda word: isinstance(word, str), "'allow' or 'deny'"),
         "fields": (lambda word: isinstance(word, str), "'standard', 'legacy' or 'off'"),
@@ -114,6 +118,19 @@ def is_function(given: object) -> bool:
 
 def is_list_of(kind: type, given: object) -> bool:
     return isinstance(given, Iterable) and all(isinstance(item, kind) for item in given)
+
+
+def are_methods(given: Any) -> bool:
+    is_list = isinstance(given, Collection) and not isinstance(given, str) and is_list_of(str, given)
+    return is_list and len(given) > 0 and all(re.fullmatch("[A-Za-z][A-Za-z_-]*", method) for method in given)
+
+
+def methods_of(given: Collection[str] | None) -> frozenset[str] | None:
+    """Converts `methods` to upper case. Frameworks serve HEAD with the handler for GET, so it is limited too."""
+    if given is None:
+        return None
+    methods = frozenset(method.upper() for method in given)
+    return methods | {"HEAD"} if "GET" in methods else methods
 
 
 def refunds_of(given: RefundIf | None) -> Callable[[int], Any] | None:

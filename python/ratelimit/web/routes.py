@@ -1,5 +1,6 @@
 """What an application-wide limit needs to know about a route: its name, and whether it is exempt."""
 
+import functools
 import inspect
 import sys
 from enum import IntEnum
@@ -8,10 +9,11 @@ from typing import Any, ClassVar, NamedTuple, TypeVar
 T = TypeVar("T")
 
 MARK = "ratelimit_exempt"
-"""The attribute that exempts a view from the default limits. `functools.wraps` copies it to outer decorators.
-
-Its value is True, or the limit that overrides the defaults.
-"""
+"""The attribute that exempts a view from the default limits. `functools.wraps` copies it to outer decorators."""
+OVERRIDDEN = "ratelimit_overridden"
+"""The attribute of a view that has limits which may override the defaults."""
+OVERRIDDEN_BY = "ratelimit_overridden_by_"
+"""Each of those limits has an attribute with this prefix. Stacked `method_decorator`s would overwrite a list."""
 
 
 class Marks:
@@ -65,9 +67,13 @@ def exempt(view: T) -> T:
         ... def health() -> str:
         ...     return "ok"
     """
-    marked = getattr(view, "__func__", view)
+    marked: Any = getattr(view, "__func__", view)
+    # Ninja's `decorate_view` passes a method that all operations have in common.
+    marked = getattr(getattr(view, "__self__", None), "view_func", marked)
     flask = sys.modules.get("flask")
-    if not (inspect.isfunction(marked) or inspect.isclass(marked) or (flask and isinstance(marked, flask.Blueprint))):
+    # Django's `method_decorator` passes a partial.
+    is_view = inspect.isfunction(marked) or isinstance(marked, (type, functools.partial))
+    if not (is_view or (flask and isinstance(marked, flask.Blueprint))):
         rule = "must be a view or a blueprint of Flask. For other groups of routes give skip to the limit"
         raise TypeError(f"exempt got {type(view).__name__}, {rule}")
     setattr(marked, MARK, True)
@@ -75,23 +81,29 @@ def exempt(view: T) -> T:
     return view
 
 
-def exemption_of(*views: Any) -> Exemption:
+def mark_override(view: object, limit: object) -> None:
+    vars(view).update({OVERRIDDEN: True, f"{OVERRIDDEN_BY}{id(limit)}": limit})
+
+
+def exemption_of(method: str, *views: Any) -> Exemption:
     """Returns the highest exemption among objects. Subclasses do not inherit one, or they would lose their limit."""
     found = Exemption.NONE
     for view in views:
-        mark = getattr(view, "__dict__", {}).get(MARK)
-        if mark is True:
+        attributes = getattr(view, "__dict__", {})
+        if attributes.get(MARK) is True:
             return Exemption.ALL
-        if mark is not None and mark._is_replacing:
-            found = Exemption.OVERRIDABLE
+        if OVERRIDDEN in attributes:
+            for name in tuple(attributes):
+                if name.startswith(OVERRIDDEN_BY) and attributes[name]._replaces_defaults(method):
+                    found = Exemption.OVERRIDABLE
     return found
 
 
 def exemption_of_view(view: Any, view_class: Any, method: str) -> Exemption:
     """Returns the exemption of a view, its class, or the class's handler for the HTTP method."""
     if view_class is None:
-        return exemption_of(view)
-    return exemption_of(view, view_class, handler_of(view_class, method))
+        return exemption_of(method, view)
+    return exemption_of(method, view, view_class, handler_of(view_class, method))
 
 
 def handler_of(view_class: Any, method: str) -> Any:

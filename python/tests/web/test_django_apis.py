@@ -1,0 +1,195 @@
+"""Limits, exemptions and throttles in REST framework and Django Ninja."""
+
+import functools
+import json
+import subprocess
+import sys
+import uuid
+
+import pytest
+from interfaces import call, django_site, passed, warns
+
+# isort: split
+# These read the settings that `interfaces` has configured.
+from django.http import HttpResponse
+from django.urls import include, path
+from django.utils.decorators import method_decorator
+from django.views import View
+from ninja import NinjaAPI, Router
+from ninja.decorators import decorate_view
+from ninja.pagination import paginate
+from rest_framework import decorators, routers, throttling, views, viewsets
+from rest_framework.response import Response
+from rest_framework.urlpatterns import format_suffix_patterns
+
+from ratelimit import ManualClock
+from ratelimit.web import RateLimit, exempt
+
+KINDS = ["api_view", "viewset", "action", "dispatch", "ninja", "async ninja", "paginated", "decorate_view", "router"]
+CATCH_ALL = {"EXCEPTION_HANDLER": lambda *_: Response(status=500)}
+
+
+def urls_of(kind, decorator, work=list):
+    """Routes /it to a view with the decorator, and /other to one without it."""
+    api, router = NinjaAPI(urls_namespace=str(uuid.uuid4())), Router()
+    api.add_exception_handler(Exception, lambda *_: HttpResponse(status=500))
+    api.get("/other")(lambda request: [])
+
+    def operation(request):
+        return work()
+
+    async def async_operation(request):
+        return work()
+
+    class Items(viewsets.ViewSet):
+        @method_decorator(decorator)
+        def list(self, request):
+            return Response(work())
+
+        @decorators.action(detail=False)
+        @decorator
+        def extra(self, request):
+            return Response(work())
+
+    @method_decorator(decorator, name="dispatch")
+    class Page(views.APIView):
+        def get(self, request):
+            return Response(work())
+
+    of_rest_framework = {
+        "api_view": decorators.api_view()(decorator(lambda request: Response(work()))),
+        "viewset": Items.as_view({"get": "list"}),
+        "action": Items.as_view({"get": "extra"}),
+        "dispatch": Page.as_view(),
+    }
+    if kind in of_rest_framework:
+        return [path("it", of_rest_framework[kind]), path("other", decorators.api_view()(lambda request: Response()))]
+    if kind == "paginated":
+        api.get("/it", response=list[int])(paginate(decorator(operation)))
+    elif kind == "decorate_view":
+        api.get("/it")(decorate_view(decorator)(operation))
+    else:
+        (router if kind == "router" else api).get("/it")(decorator(async_operation if "async" in kind else operation))
+    api.add_router("", router)
+    return [path("", api.urls)]
+
+
+@pytest.mark.parametrize("has_middleware", [True, False])
+@pytest.mark.parametrize("earlier", ["nothing", "returned", "raised"])
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_denial_of_a_view_is_a_429(kind, earlier, has_middleware, caplog):
+    limit, site = RateLimit("1/minute", clock=ManualClock()), RateLimit("sliding 9/day", name="site")
+    urls = urls_of(kind, limit.django, (lambda: 1 / 0) if earlier == "raised" else list)
+    settings = {"RATELIMIT": site} if has_middleware else {"MIDDLEWARE": []}
+    with django_site("asgi" if "async" in kind else "wsgi", urls, REST_FRAMEWORK=CATCH_ALL, **settings) as app:
+        if earlier == "nothing":
+            limit.limiter.check("192.0.2.1")
+        else:
+            assert call(app, "/it").status == (500 if earlier == "raised" else 200)
+        before, denial = site.limiter.remaining("192.0.2.1"), call(app, "/it")
+    assert (denial.status, dict(denial.headers)["retry-after"]) == (429, "60")
+    assert site.limiter.remaining("192.0.2.1") == before
+    assert "wrong_result" not in caplog.text
+
+
+def test_a_view_whose_data_a_decorator_converts_is_denied_with_429():
+    limited = RateLimit("sliding 1/day").django(lambda request: {})
+    view = decorators.api_view()(functools.wraps(limited)(lambda request: Response(limited(request))))
+    with django_site("wsgi", [path("", view)], REST_FRAMEWORK=CATCH_ALL) as app:
+        assert passed(app) == 1
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_exempt_and_override_defaults_reach_the_default_limit(kind, caplog):
+    for decorator, allowed in [(exempt, 8), (RateLimit("sliding 4/day", name="own", override_defaults=True).django, 4)]:
+        with warns(caplog), django_site("wsgi", urls_of(kind, decorator), RATELIMIT="sliding 2/day") as app:
+            assert (passed(app, "/it"), passed(app, "/other")) == (allowed, 2)
+
+
+def test_an_exempt_method_or_operation_leaves_the_others_of_its_path_limited():
+    @method_decorator(exempt, name="get")
+    class Page(View):
+        get = post = lambda self, request: HttpResponse()
+
+    api = NinjaAPI(urls_namespace="one path")
+    exempt(api.get("/api")(lambda request: []))
+    api.post("/api")(lambda request: [])
+    for url in ("/page", "/api"):
+        with django_site("wsgi", [path("page", Page.as_view()), path("", api.urls)], RATELIMIT="sliding 2/day") as app:
+            assert (passed(app, url), passed(app, url, "POST")) == (8, 2)
+
+
+@pytest.mark.parametrize(
+    ("plain", "suffixed", "route"),
+    [
+        ("/v1/invites/", "/v1/invites.json", "/v1/invites/$"),
+        ("/v1/invites/7/", "/v1/invites/8.json/", "/v1/invites/(?P<pk>[^/.]+)/$"),
+        ("/v1/", "/v1/.json", "/v1/"),
+        ("/invites", "/invites.json", "/^invites$"),
+        ("/notes/7/", "/notes/7.json", "/notes/<int:pk>/"),
+    ],
+)
+def test_a_format_suffix_counts_under_the_plain_route(plain, suffixed, route):
+    class Invites(viewsets.ViewSet):
+        list = retrieve = lambda self, request, **options: Response()
+
+    usual, bare = routers.DefaultRouter(), routers.DefaultRouter(trailing_slash=False)
+    for router in (usual, bare):
+        router.register("invites", Invites, "invite")
+    notes = format_suffix_patterns([path("notes/<int:pk>/", Invites.as_view({"get": "list"}))], allowed=["json"])
+    limit = RateLimit("sliding 3/day", per_route=True)
+    with django_site("wsgi", [path("v1/", include(usual.urls)), *bare.urls, *notes], RATELIMIT=limit) as app:
+        assert (passed(app, suffixed), passed(app, plain)) == (3, 0)
+    assert limit.limiter.remaining((route, "192.0.2.1")) == 0
+
+
+@pytest.mark.parametrize(("foreign_wait", "longest"), [(None, 3600), (7199.5, 7200)])
+def test_retry_after_is_the_longest_wait_of_the_spent_throttles(foreign_wait, longest):
+    limits = [RateLimit(text, name=text, clock=ManualClock()) for text in ("1/minute", "1/hour", "2/day")]
+    limits.append(RateLimit("1/day", dry_run=True, clock=ManualClock()))
+
+    class Foreign(throttling.BaseThrottle):
+        def allow_request(self, request, view):
+            return not foreign_wait or request.method == "GET"
+
+        def wait(self):
+            return foreign_wait
+
+    class Page(views.APIView):
+        throttle_classes = (*(limit.drf for limit in limits), Foreign)
+        get = post = lambda self, request: Response()
+
+    with django_site("wsgi", [path("", Page.as_view())]) as app:
+        assert call(app).status == 200
+        denial = call(app, method="POST")
+    assert dict(denial.headers)["retry-after"] == str(longest)
+    assert f"in {longest} seconds" in json.loads(denial.body)["detail"]
+    assert limits[2].limiter.remaining("192.0.2.1") == 1
+
+
+PROJECT = """
+import django
+from django.conf import settings
+settings.configure(
+    ROOT_URLCONF="__main__",
+    ALLOWED_HOSTS=["*"],
+    INSTALLED_APPS=["django.contrib.auth", "django.contrib.contenttypes"],
+    REST_FRAMEWORK={"DEFAULT_THROTTLE_CLASSES": ["throttles.burst", "throttles.daily"]},
+)
+django.setup()
+import throttles
+from django.test import Client, override_settings
+from django.urls import path
+from ratelimit.web import exempt
+from rest_framework.decorators import api_view
+from rest_framework.response import Response
+urlpatterns = [path("", api_view()(lambda _: Response())), path("free", api_view()(exempt(lambda _: Response())))]
+with override_settings(REST_FRAMEWORK={}):
+    print(*(Client().get(url).status_code for url in ("/", "/", "/free")))
+"""
+
+
+def test_the_settings_can_name_a_default_throttle(tmp_path):
+    throttles = 'burst, daily = RateLimit("sliding 1/hour").drf, RateLimit("9/day").drf()'
+    (tmp_path / "throttles.py").write_text(f"from ratelimit.web import RateLimit\n{throttles}")
+    assert subprocess.check_output([sys.executable, "-c", PROJECT], cwd=tmp_path, text=True) == "200 429 200\n"
