@@ -36,10 +36,12 @@ __all__ = [
     "__version__",
     "_address_of",
     "_check_all",
+    "_clear_memory",
     "_command",
     "_consume_all",
     "_denies_missing_key",
     "_detach",
+    "_disable_all",
     "_expect_several_policies",
     "_forked",
     "_header_key",
@@ -47,6 +49,7 @@ __all__ = [
     "_missing_header_warning",
     "_missing_key_refusal",
     "_pause_ms",
+    "_set_clock",
 ]
 
 _UsageFields: TypeAlias = tuple[int, int, int, int, int, bool]
@@ -357,6 +360,8 @@ class _Handle:
     def _undo(self, key: Key, decision: Decision) -> int | _Call[int]: ...
     def _shares_counters(self, other: _Handle) -> bool:
         """Whether both limiters are known to share their counters."""
+    def _disabled(self) -> Any:
+        """Returns a copy that allows every call, for a public class to wrap."""
     def _view(self, policies: str | Policy | Iterable[Policy]) -> Any: ...
     def _cached_view(self, policies: str | Policy | Iterable[Policy]) -> Any:
         """Returns the cached view of a policy string, or else the result of `_create_view`."""
@@ -806,6 +811,15 @@ def _detach() -> None:
 
 def _expect_several_policies(name: str) -> None:
     """Turns off the warnings about other policies under a name, which a plan function uses on purpose."""
+
+def _clear_memory() -> None:
+    """Clears all limiters in memory."""
+
+def _disable_all(change: int) -> None:
+    """Adds to the number of blocks that disable all limiters."""
+
+def _set_clock(clock: ManualClock | Callable[[], int] | None) -> None:
+    """Sets or removes the clock of the limiters in memory that have none, and clears them."""
 
 def _forked() -> None:
     """Records a fork. Python calls it in each child process."""

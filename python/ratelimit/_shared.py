@@ -52,14 +52,18 @@ class SharedLimiter(Handle):
         **options: The options of `shared` by name.
     """
 
+    _opened_with: tuple[Any, int] | None = None
+    """The options `store` and `max_identities`, which reopen the counters. A view has none."""
+
     def __new__(cls, *args: Any, **options: Any) -> "Self":
         # A subclass with its own `__init__` passes our arguments to `super().__init__`, which calls `_open_handle`.
         is_deferred = cls.__init__ is not _Handle.__init__
-        store = user_store(args, options)
+        named = by_name(args[1:], options)
+        store = user_store(named.get("store"))
         open_it = partial(open_store, store)
         inner = _Handle._deferred(open_it, *args, **options) if is_deferred else open_it(*args, **options)
         limiter = super().__new__(cls, inner, {})
-        limiter._keep_user_store(store)
+        limiter._keep_store(store, named)
         return limiter
 
     if TYPE_CHECKING:
@@ -67,12 +71,14 @@ class SharedLimiter(Handle):
         def __init__(self, policies: str | Policy | Iterable[Policy], *values: Any, **options: Any) -> None: ...
 
     def _open_handle(self, *args: Any, **options: Any) -> _Handle:
-        store = user_store(args, options)
-        self._keep_user_store(store)
+        named = by_name(args[1:], options)
+        store = user_store(named.get("store"))
+        self._keep_store(store, named)
         return open_store(store, *args, **options)
 
-    def _keep_user_store(self, store: UserStore) -> None:
-        """Keeps the user code that callers must run for the store."""
+    def _keep_store(self, store: UserStore, options: dict[str, Any]) -> None:
+        """Keeps the store, and the user code that callers must run for it."""
+        self._opened_with = options.get("store"), options.get("max_identities", DEFAULT_MAX_IDENTITIES)
         self._clients = (store,) if isinstance(store, RedisThrough) else ()
         self._function = store if isinstance(store, StoreFunction) else None
 
@@ -197,9 +203,8 @@ def by_name(values: tuple[Any, ...], options: dict[str, Any]) -> dict[str, Any]:
     return {**options, **dict(zip(POSITIONAL, values, strict=False))}
 
 
-def user_store(args: tuple[Any, ...], options: dict[str, Any]) -> UserStore:
-    """Returns the store among a constructor's arguments, if it consists of the user's code."""
-    store = by_name(args[1:], options).get("store")
+def user_store(store: object) -> UserStore:
+    """Returns the store if it consists of the user's code."""
     return store if isinstance(store, RedisThrough) else StoreFunction(store) if callable(store) else None
 
 

@@ -9,6 +9,7 @@ use crate::number::{self, integer};
 use pyo3::prelude::*;
 use ratelimit_any::CallError;
 use ratelimit_core::{AsKey, Field, KeyRef, driver};
+use std::borrow::Cow;
 
 /// Limiter, key and cost.
 type GivenPart<'py> = (Bound<'py, Handle>, Bound<'py, PyAny>, Bound<'py, PyAny>);
@@ -42,13 +43,20 @@ fn begin(
 ) -> ResultOrPending {
     let keys = given.iter().map(|(_, key, _)| GivenKey::read(key)).collect::<PyResult<Vec<_>>>()?;
     let mut parts = Vec::with_capacity(given.len());
+    // It allocates only if there are any.
+    let mut stand_ins = Vec::new();
     for ((limiter, _, cost), key) in given.iter().zip(&keys) {
         let opened = limiter.get().opening.get()?;
-        opened.warner.warn_if_forked(py);
+        if let Cow::Owned(stand_in) = opened.active(py)? {
+            stand_ins.push((parts.len(), stand_in));
+        }
         if key.as_key().bytes().is_empty() {
             warn_of_empty_key(py);
         }
         parts.push((&opened.handle, key.as_key(), integer(cost, Field::Cost)?));
+    }
+    for (index, stand_in) in &stand_ins {
+        parts[*index].0 = stand_in;
     }
     PendingCall::begin(py, start(&parts), |result| AllDecisionsFields {
         decisions: Decisions(result.decisions),

@@ -15,10 +15,10 @@ impl Opened {
         self.handle.capabilities().max_identities().is_some()
     }
 
-    /// Returns the in-memory limiter for the shortcut, unless a fork warning is due.
+    /// Returns the in-memory limiter for the shortcut, unless a fork warning is due or a test helper applies.
     #[inline(always)]
     pub(crate) fn plain(&self) -> Option<InMemory<'_>> {
-        self.handle.in_memory().filter(|_| !self.warner.has_forked())
+        self.handle.in_memory().filter(|_| !self.warner.is_diverted())
     }
 
     /// Checks a key in a direct store. `convert` gets the decision where it is made, which saves a copy.
@@ -29,8 +29,7 @@ impl Opened {
         cost: &Cost<'_, '_>,
         convert: impl Fn(Decision) -> PyResult<R>,
     ) -> PyResult<R> {
-        self.warner.warn_if_forked(key.py());
-        let Some(limiter) = self.handle.in_memory() else { return convert(self.check_in_store(key, cost)?) };
+        let Some(limiter) = self.plain() else { return convert(self.check_in_store(key, cost)?) };
         key::with(key, |given| match cost.is_omitted() {
             true => convert(limiter.check(given)),
             false => convert(limiter.check_cost(given, cost.read()?).or_raise(key.py())?),
@@ -39,9 +38,10 @@ impl Opened {
 
     #[inline(never)]
     fn check_in_store(&self, key: &Bound<'_, PyAny>, cost: &Cost<'_, '_>) -> PyResult<Decision> {
+        let handle = self.active(key.py())?;
         key::with(key, |given| match cost.is_omitted() {
-            true => Ok(self.handle.check(given).wait()),
-            false => self.handle.check_cost(given, cost.read()?).wait().map_err(|error| raise_call(key.py(), &error)),
+            true => Ok(handle.check(given).wait()),
+            false => handle.check_cost(given, cost.read()?).wait().map_err(|error| raise_call(key.py(), &error)),
         })
     }
 }

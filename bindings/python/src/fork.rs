@@ -1,4 +1,6 @@
 //! Fork detection, to warn that parent and child have separate counters.
+//!
+//! Every call compares two numbers for that. Their high bits also divert calls to the stand-ins of `testing`.
 
 use crate::warning;
 use pyo3::prelude::*;
@@ -8,6 +10,18 @@ const MESSAGE: &str = "the process has forked since the limiter was made: parent
 
 /// The number of forks between this process and the one that loaded the module.
 static FORKS: AtomicU64 = AtomicU64::new(0);
+/// Set in `FORKS` while a test helper applies to all limiters.
+const TESTING: u64 = 1 << 63;
+/// The number of a limiter that is disabled for good. `FORKS` never equals it.
+const DISABLED: u64 = 1 << 62;
+
+/// Sets whether the calls of all limiters leave their fast path.
+pub(crate) fn divert_calls(is_testing: bool) {
+    match is_testing {
+        true => FORKS.fetch_or(TESTING, Ordering::Relaxed),
+        false => FORKS.fetch_and(!TESTING, Ordering::Relaxed),
+    };
+}
 
 /// Records a fork. Python calls it in each child process.
 #[pyfunction]
@@ -19,7 +33,7 @@ pub(crate) fn forked() {
 
 /// Returns the number of forks so far. A child has one more than its parent.
 fn forks() -> u64 {
-    FORKS.load(Ordering::Relaxed)
+    FORKS.load(Ordering::Relaxed) & !TESTING
 }
 
 /// Warns once in each child process that uses a limiter from before the fork, unless the limiter is shared.
@@ -34,26 +48,25 @@ impl ForkWarner {
         ForkWarner { forks: AtomicU64::new(forks()), is_shared }
     }
 
-    /// Logs the warning if the process has forked. Called before each operation.
+    pub(crate) fn disabled() -> ForkWarner {
+        ForkWarner { forks: AtomicU64::new(DISABLED), is_shared: false }
+    }
+
+    pub(crate) fn is_disabled(&self) -> bool {
+        self.forks.load(Ordering::Relaxed) == DISABLED
+    }
+
+    /// Returns whether the process has forked since the last call, or the call may need a stand-in.
     #[inline]
+    pub(crate) fn is_diverted(&self) -> bool {
+        self.forks.load(Ordering::Relaxed) != FORKS.load(Ordering::Relaxed)
+    }
+
+    /// Logs the warning if the process has forked. If several threads see that, only one warns.
     pub(crate) fn warn_if_forked(&self, py: Python<'_>) {
-        if self.has_forked() {
-            self.warn(py, forks());
+        let forks = forks();
+        if self.forks.fetch_max(forks, Ordering::Relaxed) < forks && !self.is_shared {
+            warning::log(py, "forked", MESSAGE);
         }
-    }
-
-    /// Returns whether the process has forked since the last check.
-    #[inline]
-    pub(crate) fn has_forked(&self) -> bool {
-        self.forks.load(Ordering::Relaxed) != forks()
-    }
-
-    #[cold]
-    fn warn(&self, py: Python<'_>, forks: u64) {
-        // If several threads see it, only one warns.
-        if self.forks.swap(forks, Ordering::Relaxed) == forks || self.is_shared {
-            return;
-        }
-        warning::log(py, "forked", MESSAGE);
     }
 }

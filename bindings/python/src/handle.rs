@@ -6,6 +6,7 @@ use crate::decision::Decision;
 use crate::decisions::Decisions;
 use crate::exit;
 use crate::failure::raise_call;
+use crate::fork::ForkWarner;
 use crate::key::{self, GivenKey};
 use crate::number::{self, Cost};
 use crate::opening::{Opened, Opening, has_own_init};
@@ -17,6 +18,7 @@ use pyo3::{PyTraverseError, PyVisit, intern};
 use ratelimit_any::MAX_CACHED_POLICY_BYTES;
 use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::{Field, KeyRef, Usage};
+use std::borrow::Cow;
 use std::convert::identity;
 use std::sync::Arc;
 
@@ -87,6 +89,13 @@ impl Handle {
         Ok(Handle { opening: Opening::now(opened.with_handle(py, view)), views: self.views.clone_ref(py) })
     }
 
+    /// Returns a copy that allows every call, for a public class to wrap.
+    fn _disabled(&self, py: Python<'_>) -> PyResult<Handle> {
+        let opened = self.opening.get()?;
+        let copy = opened.with_handle(py, opened.handle.clone());
+        Ok(Handle::of(py, Opening::now(Opened { warner: Arc::new(ForkWarner::disabled()), ..copy })))
+    }
+
     /// Returns the cached view of a policy string, or else the result of `_create_view`.
     fn _cached_view<'py>(slf: &Bound<'py, Handle>, policies: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
         let (views, is_text) = (slf.get().views.bind(slf.py()), policies.is_exact_instance_of::<PyString>());
@@ -144,31 +153,32 @@ impl Handle {
         if opened.is_direct() {
             return Ok(opened.check(key, &cost, |made| Decision::object(key.py(), made))?.into_any().unbind());
         }
-        self.with(key, |given| {
-            PendingCall::begin(key.py(), self.handle()?.decide(given, cost.read()?, true, None), Decision)
+        key::with(key, |given| {
+            PendingCall::begin(key.py(), self.active(key.py())?.decide(given, cost.read()?, true, None), Decision)
         })
     }
 
     fn _peek(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> ResultOrPending {
-        self.with(key, |given| {
-            PendingCall::begin(key.py(), self.handle()?.decide(given, cost.read()?, false, None), Decision)
+        key::with(key, |given| {
+            PendingCall::begin(key.py(), self.active(key.py())?.decide(given, cost.read()?, false, None), Decision)
         })
     }
 
     fn _check_many(&self, keys: &Bound<'_, PyAny>, cost: Cost<'_, '_>) -> ResultOrPending {
-        self.opening.get()?.warner.warn_if_forked(keys.py());
         let items = key::many(keys)?;
         let given = items.iter().map(GivenKey::read).collect::<PyResult<Vec<_>>>()?;
-        PendingCall::begin(keys.py(), self.handle()?.start_many(&given, cost.read()?, None), Decisions)
+        PendingCall::begin(keys.py(), self.active(keys.py())?.start_many(&given, cost.read()?, None), Decisions)
     }
 
     fn _consume(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>, timeout: &Bound<'_, PyAny>) -> ResultOrPending {
         let (cost, timeout) = (cost.read()?, number::timeout(timeout)?);
-        self.with(key, |given| PendingCall::begin(key.py(), self.handle()?.wait(given, cost, timeout), Decision))
+        key::with(key, |given| {
+            PendingCall::begin(key.py(), self.active(key.py())?.wait(given, cost, timeout), Decision)
+        })
     }
 
     fn _remaining(&self, key: &Bound<'_, PyAny>) -> ResultOrPending {
-        self.with(key, |given| self.count(key.py(), Operation::Remaining(given)))
+        key::with(key, |given| self.count(key.py(), Operation::Remaining(given)))
     }
 
     #[pyo3(signature = (key, *now_ms))]
@@ -177,17 +187,19 @@ impl Handle {
         let fields = |all: Vec<Usage>| -> Vec<_> {
             all.iter().map(|of| (of.policy, of.limit, of.used, of.remaining, of.reset_after_ms, of.blocked)).collect()
         };
-        self.with(key, |given| PendingCall::begin(key.py(), self.handle()?.start_usage(given, at_ms), fields))
+        key::with(key, |given| PendingCall::begin(key.py(), self.active(key.py())?.start_usage(given, at_ms), fields))
     }
 
     fn _refund(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> ResultOrPending {
-        self.with(key, |given| self.count(key.py(), refund(given, decision)?))
+        key::with(key, |given| self.count(key.py(), refund(given, decision)?))
     }
 
     #[pyo3(signature = (key, cost, *now_ms))]
     fn _charge(&self, key: &Bound<'_, PyAny>, cost: Cost<'_, '_>, now_ms: &Bound<'_, PyTuple>) -> ResultOrPending {
         let (at_ms, cost) = (time(now_ms)?, cost.read()?);
-        self.with(key, |given| PendingCall::begin(key.py(), self.handle()?.start_charge(given, cost, at_ms), Decision))
+        key::with(key, |given| {
+            PendingCall::begin(key.py(), self.active(key.py())?.start_charge(given, cost, at_ms), Decision)
+        })
     }
 
     #[pyo3(signature = (key, decision, cost, *now_ms))]
@@ -200,8 +212,8 @@ impl Handle {
     ) -> ResultOrPending {
         let (at_ms, decision) = (time(now_ms)?, Decision::read(decision)?);
         let cost = number::integer_by_rule(cost, Field::Cost, "from 0 to 4294967295")?;
-        self.with(key, |given| {
-            PendingCall::begin(key.py(), self.handle()?.start_settle(given, decision, cost, at_ms), identity)
+        key::with(key, |given| {
+            PendingCall::begin(key.py(), self.active(key.py())?.start_settle(given, decision, cost, at_ms), identity)
         })
     }
 
@@ -214,18 +226,22 @@ impl Handle {
         now_ms: &Bound<'_, PyTuple>,
     ) -> ResultOrPending {
         let (at_ms, ms) = (time(now_ms)?, number::block_ms(seconds, ms)?);
-        self.with(key, |given| PendingCall::begin(key.py(), self.handle()?.start_block(given, ms, at_ms), Decision))
+        key::with(key, |given| {
+            PendingCall::begin(key.py(), self.active(key.py())?.start_block(given, ms, at_ms), Decision)
+        })
     }
 
     fn _undo(&self, key: &Bound<'_, PyAny>, decision: &Bound<'_, PyAny>) -> ResultOrPending {
         let decision = Decision::read(decision)?;
-        self.with(key, |given| PendingCall::begin(key.py(), self.handle()?.start_undo(given, decision, None), identity))
+        key::with(key, |given| {
+            PendingCall::begin(key.py(), self.active(key.py())?.start_undo(given, decision, None), identity)
+        })
     }
 
     fn _reset(&self, key: &Bound<'_, PyAny>) -> ResultOrPending {
         let was_stored = |reply: Reply| reply.count() > 0;
-        self.with(key, |given| {
-            PendingCall::begin(key.py(), self.handle()?.start(Operation::Reset(given), None), was_stored)
+        key::with(key, |given| {
+            PendingCall::begin(key.py(), self.active(key.py())?.start(Operation::Reset(given), None), was_stored)
         })
     }
 
@@ -234,7 +250,9 @@ impl Handle {
     }
 
     fn _ready(&self, timeout: &Bound<'_, PyAny>) -> ResultOrPending {
-        PendingCall::begin(timeout.py(), self.handle()?.start_ready(number::timeout(timeout)?), |()| None::<bool>)
+        PendingCall::begin(timeout.py(), self.active(timeout.py())?.start_ready(number::timeout(timeout)?), |()| {
+            None::<bool>
+        })
     }
 
     #[staticmethod]
@@ -327,13 +345,13 @@ impl Handle {
         Ok(&self.opening.get()?.handle)
     }
 
-    fn with(&self, key: &Bound<'_, PyAny>, run: impl Fn(KeyRef<'_>) -> ResultOrPending) -> ResultOrPending {
-        self.opening.get()?.warner.warn_if_forked(key.py());
-        key::with(key, run)
+    #[inline]
+    fn active(&self, py: Python<'_>) -> PyResult<Cow<'_, ratelimit_any::Handle>> {
+        self.opening.get()?.active(py)
     }
 
     fn count(&self, py: Python<'_>, operation: Operation<KeyRef<'_>>) -> ResultOrPending {
-        PendingCall::begin(py, self.handle()?.start(operation, None), Reply::count)
+        PendingCall::begin(py, self.active(py)?.start(operation, None), Reply::count)
     }
 }
 

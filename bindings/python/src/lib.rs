@@ -27,6 +27,7 @@ mod options;
 mod outbox;
 mod policy;
 mod shortcut;
+mod testing;
 mod through;
 mod wake;
 mod warning;
@@ -64,6 +65,8 @@ mod _ratelimit {
     use super::limiter::Limiter;
     #[pymodule_export]
     use super::policy::Policy;
+    #[pymodule_export]
+    use super::testing::{clear_memory, disable_all, set_clock};
     #[pymodule_export]
     use super::through::Command;
     #[pymodule_export]

@@ -15,6 +15,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList, PyString, PyTuple, PyType};
 use ratelimit_core::driver::{Operation, Reply};
 use ratelimit_core::{Field, KeyRef};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// The native base class of `ratelimit.Limiter`.
@@ -146,7 +147,7 @@ impl Limiter {
     fn check_many<'py>(&self, keys: &Bound<'py, PyAny>, cost: Cost<'_, '_>) -> PyResult<Bound<'py, PyAny>> {
         let py = keys.py();
         exit::protect_thread();
-        let handle = self.handle(py)?;
+        let handle = &*self.handle(py)?;
         if let Ok(list) = keys.cast::<PyList>() {
             return check_list(handle, &list.to_tuple(), &cost);
         }
@@ -315,7 +316,8 @@ impl Limiter {
 
     /// Deletes all keys and forgets the latest time seen. `stats` is not reset.
     fn clear(&self, py: Python<'_>) -> PyResult<()> {
-        self.run(py, Operation::Clear, None).map(drop)
+        let handle = self.opening.get()?.with_test_clock(py)?;
+        handle.start(Operation::Clear, None).wait().map(drop).map_err(|error| raise_call(py, &error))
     }
 
     /// Serializes all keys and their counters, for `restore`.
@@ -336,13 +338,15 @@ impl Limiter {
     ///     >>> restarted.restore(limiter.save()).keys, restarted.remaining("ada")
     ///     (1, 1)
     fn save<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
-        Ok(PyBytes::new(py, &self.in_memory(py)?.save()))
+        let handle = self.opening.get()?.with_test_clock(py)?;
+        Ok(PyBytes::new(py, &Limiter::in_memory(&handle)?.save()))
     }
 
     /// Restores a snapshot. Returns the number of keys now stored and of policies that were reset.
     #[pyo3(signature = (data, now_ms = None))]
     fn _restore(&self, data: &Bound<'_, PyAny>, now_ms: Option<&Bound<'_, PyAny>>) -> PyResult<(u64, usize)> {
-        let limiter = self.in_memory(data.py())?;
+        let handle = self.opening.get()?.with_test_clock(data.py())?;
+        let limiter = Limiter::in_memory(&handle)?;
         let bytes = data.cast::<PyBytes>().map_err(|_| wrong_type("data", data, "bytes"))?.as_bytes();
         let restored = match now_ms {
             Some(now_ms) => limiter.restore_at(bytes, integer(now_ms, Field::NowMs)?),
@@ -380,10 +384,8 @@ impl Limiter {
 impl Limiter {
     /// Returns the handle for an operation, after the fork warning if it is due.
     #[inline(always)]
-    fn handle(&self, py: Python<'_>) -> PyResult<&ratelimit_any::Handle> {
-        let opened = self.opening.get()?;
-        opened.warner.warn_if_forked(py);
-        Ok(&opened.handle)
+    fn handle(&self, py: Python<'_>) -> PyResult<Cow<'_, ratelimit_any::Handle>> {
+        self.opening.get()?.active(py)
     }
 
     #[inline(never)]
@@ -411,9 +413,9 @@ impl Limiter {
     }
 
     /// Returns the limiter for `save` and `restore`.
-    fn in_memory(&self, py: Python<'_>) -> PyResult<&ratelimit_core::Limiter> {
+    fn in_memory(handle: &ratelimit_any::Handle) -> PyResult<&ratelimit_core::Limiter> {
         let rule = "a limiter with a path keeps its counts in that folder, so it cannot be saved or restored";
-        self.handle(py)?.memory().ok_or_else(|| PyValueError::new_err(rule))
+        handle.memory().ok_or_else(|| PyValueError::new_err(rule))
     }
 }
 

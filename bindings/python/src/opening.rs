@@ -2,7 +2,7 @@
 
 use crate::fork::ForkWarner;
 use crate::handle::Handle;
-use crate::{exit, options, policy};
+use crate::{exit, options, policy, testing};
 use pyo3::exceptions::PyTypeError;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -18,6 +18,7 @@ pub(crate) struct Opened {
     pub(crate) portable: Result<Py<PyDict>, &'static str>,
     pub(crate) lockout_ms: Option<u64>,
     pub(crate) fails_open: bool,
+    pub(crate) has_clock: bool,
 }
 
 impl Opened {
@@ -28,7 +29,9 @@ impl Opened {
         let lockout_ms = options.get_item("lockout_ms")?.map(|ms| ms.extract()).transpose()?;
         let is_shared = handle.is_shared();
         let fails_open = is_shared && options.get_item("on_store_error")?.map_or(Ok(true), |it| it.eq("allow"))?;
-        Ok(Opened { warner: Arc::new(ForkWarner::new(is_shared)), handle, portable, lockout_ms, fails_open })
+        let has_clock = options.contains(intern!(options.py(), "clock"))?;
+        testing::register(&handle, has_clock);
+        Ok(Opened { warner: Arc::new(ForkWarner::new(is_shared)), handle, portable, lockout_ms, fails_open, has_clock })
     }
 
     /// Returns a copy that uses another handle to the same counters.

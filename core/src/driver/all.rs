@@ -132,7 +132,7 @@ impl<L: Deref<Target = Limiter>> All<L> {
                     "a store that only counts calls must be the last part, with cost 1",
                 ));
             }
-            if refusal.is_none() && member.policies().iter().any(|policy| policy.data().limit < cost.into()) {
+            if refusal.is_none() && member.exceeds_limit(cost) {
                 let (policies, now_ms) = (validate(member.policies())?, at_ms.unwrap_or_else(|| member.time_ms()));
                 refusal = Some((index, exceeds_limit(&Stack::new(policies), Action::Take(cost), now_ms)));
             }

@@ -33,6 +33,14 @@ impl<L: Deref<Target = Limiter>> Member<L> {
         }
     }
 
+    /// Returns whether a cost can never be allowed.
+    pub(super) fn exceeds_limit(&self, cost: u32) -> bool {
+        match self {
+            Member::Memory(limiter) => limiter.policies().iter().any(|policy| policy.data().limit < cost.into()),
+            Member::Stored(supervisor) => supervisor.rules().max_cost < cost,
+        }
+    }
+
     pub fn queue(&self) -> &Arc<Queue> {
         match self {
             Member::Memory(limiter) => limiter.queue(),

@@ -15,6 +15,7 @@ mod call;
 mod check;
 mod deny_cache;
 mod direct;
+mod disabled;
 mod error;
 mod fallback;
 mod function;

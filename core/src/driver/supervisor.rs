@@ -86,12 +86,24 @@ impl Supervisor {
     /// # Errors
     /// If more than the limits of windows differs, or the store has no views.
     pub fn with_policies(self: &Arc<Self>, policies: &[Policy]) -> Result<Supervisor, CallError> {
+        self.view_with(policies, self.settings.clone())
+    }
+
+    /// Returns a view that decides by another clock.
+    ///
+    /// # Errors
+    /// If the store has no views.
+    pub fn with_clock(self: &Arc<Self>, clock: Clock) -> Result<Supervisor, CallError> {
+        self.view_with(self.policies(), Settings { clock: Some(clock), ..self.settings.clone() })
+    }
+
+    fn view_with(self: &Arc<Self>, policies: &[Policy], settings: Settings) -> Result<Supervisor, CallError> {
         let original = self.view.as_ref().map_or(self, |(original, _)| original);
         let rules = ViewRules::new(self.limit.rules.records.with_policies(policies)?);
         let unsupported =
             CallError::Unsupported("this store judges by its own limits only; open a limiter for each plan");
         let backend = original.backend.with_policies(policies).ok_or(unsupported)?;
-        let mut view = Supervisor::new(Arc::clone(&self.limit), backend, self.settings.clone());
+        let mut view = Supervisor::new(Arc::clone(&self.limit), backend, settings);
         view.view = Some((Arc::clone(original), rules));
         Ok(view)
     }

@@ -53,6 +53,14 @@ impl Limiter {
         })
     }
 
+    /// Returns a view that reads another clock.
+    #[doc(hidden)]
+    pub fn with_clock(&self, clock: crate::Clock) -> Result<Limiter, Error> {
+        #[cfg(feature = "std")]
+        clock.add_sleepers(&self.queue);
+        Ok(Limiter { clock, ..self.with_policies(&self.policies)? })
+    }
+
     /// Records a cost after the fact, even if it exceeds the limit. Charges are not counted in
     /// [`stats`](Limiter::stats).
     ///

@@ -1,4 +1,4 @@
-"""Test helpers: a manual clock, and functions that disable or reset the limits of `ratelimit.web`.
+"""Test helpers: functions that disable limits, reset them or set their clock, and a manual clock.
 
 pytest discovers the fixtures `manual_clock`, `no_rate_limits` and `fresh_rate_limits` automatically.
 
@@ -14,38 +14,84 @@ Examples:
     True
 """
 
-from collections.abc import Iterator
+import datetime
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 # pytest imports this module at every start. `ratelimit.web` is imported on use, because it needs a file that
 # uninstalling the older `ratelimit` package deletes.
 from .. import _process  # noqa: F401  Warns of that.
-from .._ratelimit import ManualClock
+from .._ratelimit import ManualClock, _clear_memory, _disable_all, _set_clock
 
-__all__ = ["ManualClock", "clear_limits", "limits_off"]
+__all__ = ["ManualClock", "clear_limits", "limits_off", "use_clock"]
+
+_clocks: dict[object, ManualClock | Callable[[], int]] = {}
+"""The clock of each active `use_clock` block. The last one applies."""
 
 
 @contextmanager
-def limits_off() -> Iterator[None]:
-    """Disables all `ratelimit.web` limits in all threads. Use it in `with`, or to decorate a sync function."""
+def limits_off(*, everything: bool = False) -> Iterator[None]:
+    """Disables all `ratelimit.web` limits in all threads. Use it in `with`, or to decorate a sync function.
+
+    Args:
+        everything: Also disables all other limiters, and so guards, decorators and paced clients. They allow every call
+            without counting it or reaching their store.
+    """
     from ..web.limit import disabled_blocks
 
     disabled_blocks.append(None)
+    _disable_all(1 if everything else 0)
     try:
         yield
     finally:
+        _disable_all(-1 if everything else 0)
         disabled_blocks.pop()
 
 
-def clear_limits() -> None:
+@contextmanager
+def use_clock(clock: ManualClock | Callable[[], int] | None = None) -> Iterator[None]:
+    """Sets the clock of all limiters in memory or on `memory://` that have no `clock`, including existing ones.
+
+    It applies to all threads. Entering and leaving the block resets the counters of those limiters.
+
+    Args:
+        clock: A `ManualClock`, or a function that returns milliseconds as an int. Defaults to the wall clock, which
+            freezegun and time-machine control.
+
+    Raises:
+        TypeError: The clock or its result has the wrong type.
+    """
+    block, clock = object(), _wall_clock_ms if clock is None else clock
+    _set_clock(clock)
+    _clocks[block] = clock
+    try:
+        yield
+    finally:
+        del _clocks[block]
+        _set_clock(next(reversed(_clocks.values()), None))
+
+
+def _wall_clock_ms() -> int:
+    # In other threads, freezegun can leave `time.time` at the real time.
+    return round(datetime.datetime.now(datetime.timezone.utc).timestamp() * 1_000_000) // 1000
+
+
+def clear_limits(*, everything: bool = False) -> None:
     """Resets the counters of every `ratelimit.web` limit in this process, including those kept in a store.
 
     Function stores and async Redis clients cannot be cleared this way; they are skipped with a warning.
+
+    Args:
+        everything: Also resets all other limiters in memory or on `memory://`, and so their guards and decorators.
     """
     from ..web._limiters import has_async_client, in_use, only_counts
     from ..web._report import report_once
 
-    for limiter in list(in_use):
+    if everything:
+        _clear_memory()
+    if in_use.has_overflowed:
+        report_once("not_cleared: a plan function has returned too many limits for clear_limits. Keep those limiters")
+    for limiter in in_use.to_clear():
         if only_counts(limiter):
             report_once("not_cleared: clear_limits cannot clear a store that is a function. Empty its table yourself")
         elif has_async_client(limiter):

@@ -6,6 +6,13 @@ import pytest
 
 from . import ManualClock, clear_limits, limits_off
 
+EVERYTHING = "ratelimit_everything"
+
+
+def pytest_addoption(parser: "pytest.Parser") -> None:
+    text = "no_rate_limits and fresh_rate_limits also act on limiters outside ratelimit.web"
+    parser.addini(EVERYTHING, text, type="bool", default=False)
+
 
 @pytest.fixture
 def manual_clock() -> ManualClock:
@@ -14,15 +21,15 @@ def manual_clock() -> ManualClock:
 
 
 @pytest.fixture
-def no_rate_limits() -> Iterator[None]:
-    """Disables all `ratelimit.web` limits for the test."""
-    with limits_off():
+def no_rate_limits(pytestconfig: "pytest.Config") -> Iterator[None]:
+    """Disables all `ratelimit.web` limits for the test. See `ratelimit_everything`."""
+    with limits_off(everything=pytestconfig.getini(EVERYTHING)):
         yield
 
 
 @pytest.fixture
-def fresh_rate_limits() -> Iterator[None]:
-    """Resets the counters of all `ratelimit.web` limits before and after the test."""
-    clear_limits()
+def fresh_rate_limits(pytestconfig: "pytest.Config") -> Iterator[None]:
+    """Resets the counters of all `ratelimit.web` limits before and after the test. See `ratelimit_everything`."""
+    clear_limits(everything=pytestconfig.getini(EVERYTHING))
     yield
-    clear_limits()
+    clear_limits(everything=pytestconfig.getini(EVERYTHING))

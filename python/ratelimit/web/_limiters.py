@@ -3,8 +3,8 @@
 import re
 from collections.abc import Iterable
 from typing import Any, TypeAlias
-from weakref import WeakSet
 
+from .._in_use import InUse
 from .._limiter import Limiter
 from .._ratelimit import DEFAULT_MAX_IDENTITIES, Policy, _expect_several_policies
 from .._shared import SharedLimiter, require_memory, shared
@@ -16,7 +16,7 @@ AnyLimiter: TypeAlias = Limiter | SharedLimiter
 STORE_OPTIONS = ("store", "on_store_error", "deadline_ms")
 LIMITER_OPTIONS = ("max_identities", "clock", "lockout_ms", *STORE_OPTIONS)
 
-in_use: "WeakSet[AnyLimiter]" = WeakSet()
+in_use = InUse()
 """The limiters of every `RateLimit`, so that `ratelimit.testing` can clear them."""
 
 

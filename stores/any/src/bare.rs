@@ -56,6 +56,11 @@ impl Host {
         }
     }
 
+    /// Returns the counters of all `memory://` limits.
+    pub(crate) fn memory_limits(&self) -> Vec<Arc<Limiter>> {
+        self.limits.borrow().iter().filter_map(|entry| entry.memory.clone()).collect()
+    }
+
     pub(crate) fn clock(&self) -> Clock {
         self.clock.clone().unwrap_or_else(|| ManualClock::default().into())
     }

@@ -48,6 +48,7 @@ mod quotas;
 #[cfg(not(target_os = "unknown"))]
 mod registry;
 mod source;
+mod testing;
 #[cfg(not(target_os = "unknown"))]
 mod views;
 

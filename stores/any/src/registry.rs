@@ -2,6 +2,7 @@
 
 use crate::address::StoreUrl;
 use crate::options::warn_of_misplaced_options;
+use crate::process::Host;
 use crate::source::{OpenBackend, OpenRequest};
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::{Backend, Limit, Supervisor};
@@ -97,6 +98,17 @@ fn open_counts(text: &str, request: &OpenRequest<'_>) -> Result<Counts, OpenErro
             Counts::External { backend: request.open_remote_store(&*store)?, _store: Some(store) }
         }
     })
+}
+
+impl Host {
+    /// Returns the counters of all `memory://` limits.
+    pub(crate) fn memory_limits(&self) -> Vec<Arc<Limiter>> {
+        let in_memory = |entry: &Entry| match &entry.counts {
+            Some(Counts::Memory(limiter)) => Some(Arc::clone(limiter)),
+            _ => None,
+        };
+        with(|registry| registry.limits.values().filter_map(in_memory).collect())
+    }
 }
 
 /// Returns the cluster that this process has joined by a URL.

@@ -1,0 +1,47 @@
+//! What the test helpers of the bindings need.
+
+use crate::handle::{Handle, Kind};
+use crate::options::Options;
+use crate::system::{Stored, Views};
+use alloc::sync::{Arc, Weak};
+use ratelimit_core::driver::{CallError, Supervisor, decimal};
+use ratelimit_core::queue::Permits;
+use ratelimit_core::{Clock, Limiter};
+
+#[doc(hidden)]
+impl Handle {
+    /// Returns a handle with the same policies that allows every call and reaches no store.
+    pub fn disabled(&self, clock: Clock) -> Result<Handle, CallError> {
+        let queue = match &self.0 {
+            Kind::Memory(limiter) => limiter.queue(),
+            Kind::Stored(stored) => stored.supervisor.queue(),
+        };
+        // `check_all` tells limits apart by name, and each limit has one queue.
+        let name = decimal(Arc::as_ptr(queue).addr() as u64);
+        Ok(Stored::new(Arc::new(Supervisor::disabled(&name, self.policies(), clock)?), None).into())
+    }
+
+    /// Returns a view that reads another clock. It does not follow a fork.
+    pub fn with_clock(&self, clock: Clock) -> Result<Handle, CallError> {
+        Ok(match &self.0 {
+            Kind::Memory(limiter) => Handle(Kind::Memory(Arc::new(limiter.with_clock(clock)?)), Views::default()),
+            Kind::Stored(stored) => {
+                Stored::new(Arc::new(stored.with(|supervisor| supervisor.with_clock(clock))?), None).into()
+            }
+        })
+    }
+
+    /// Returns a weak reference to the limiter if there is no store.
+    #[must_use]
+    pub fn weak_memory(&self) -> Option<Weak<Limiter>> {
+        if let Kind::Memory(limiter) = &self.0 { Some(Arc::downgrade(limiter)) } else { None }
+    }
+}
+
+impl Options {
+    /// Clears every `memory://` limit, including those that have no handle.
+    #[doc(hidden)]
+    pub fn clear_memory(&self) {
+        self.host.memory_limits().iter().for_each(|limiter| limiter.clear());
+    }
+}
