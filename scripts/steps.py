@@ -385,6 +385,14 @@ PACKAGES = {
         "redis-server postgresql faketime",
         linux_only=True,
     ),
+    # Old frameworks use what Python and their own dependencies have deprecated since.
+    "check-oldest-frameworks": Step(
+        venv("oldest", "python/requirements-oldest.txt")
+        + f'BIN="$CARGO_TARGET_DIR/python/oldest/bin"; {INSTALL_WHEEL}\n'
+        + pytest("-W ignore tests/web/test_{defaults,django_apis,flask_factories,groups,methods_and_reset}.py"),
+        "build-wheel",
+        "venv redis-server",
+    ),
     "check-npm-git": Step(
         "node node/test/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=BUILD_LIMIT_S
     ),

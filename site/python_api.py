@@ -12,7 +12,7 @@ import griffe
 MODULES: dict[str, list[str]] = {
     "ratelimit": [],
     "ratelimit.web": [],
-    "ratelimit.web.django": ["RateLimitMiddleware"],
+    "ratelimit.web.django": ["RateLimitMiddleware", "limits"],
     "ratelimit.httpx": [],
     "ratelimit.requests": [],
     "ratelimit.metrics": [],

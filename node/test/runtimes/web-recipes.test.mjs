@@ -269,6 +269,10 @@ const RECIPES = {
     },
   },
   "docs/guides/migrating.md": {
+    async "Numbers per call"(_, code) {
+      const { hit } = await load(code, "hit");
+      for (const isAllowed of [true, true, false]) assert.equal(await hit("search", "ada", 2, 3600), isAllowed);
+    },
     "Coming from express-rate-limit": onApp((app) => limits(app, "/", 50)),
     "Coming from the Fastify plugin": onApp(async (app) => {
       await passes(app, "/", 100);

@@ -86,7 +86,11 @@ def clear_limits(*, everything: bool = False) -> None:
     """
     from ..web._limiters import has_async_client, in_use, only_counts
     from ..web._report import report_once
+    from ..web.group import groups
 
+    # An unopened store may still hold the counters of an earlier test run.
+    for group in list(groups):
+        group._open_if_configured()
     if everything:
         _clear_memory()
     if in_use.has_overflowed:

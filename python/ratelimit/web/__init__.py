@@ -9,6 +9,8 @@ Create a `RateLimit` once, then attach it to an application or to individual rou
   Django REST framework throttle
 - WSGI: `app = login.wsgi(app)`
 
+`Limits` holds the options that several limits share, and lets the application set them at startup.
+
 Importing this module does not import any framework.
 
 Examples:
@@ -19,11 +21,13 @@ Examples:
 from .._guard import RateLimited
 from .asgi import RateLimitMiddleware
 from .exchange import decisions
+from .group import Limits
 from .keys import by, by_header, by_ip, client
 from .limit import RateLimit
 from .routes import exempt
 
 __all__ = [
+    "Limits",
     "RateLimit",
     "RateLimitMiddleware",
     "RateLimited",

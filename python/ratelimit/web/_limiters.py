@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterable
 from typing import Any, TypeAlias
 
+from .._disabled import always_allowing
 from .._in_use import InUse
 from .._limiter import Limiter
 from .._ratelimit import DEFAULT_MAX_IDENTITIES, Policy, _expect_several_policies
@@ -23,13 +24,16 @@ in_use = InUse()
 class Limiters:
     """A factory for limiters with the options of one `RateLimit`."""
 
-    def __init__(self, options: Options) -> None:
+    def __init__(self, options: Options, prefix: str | None = None, group: object = None) -> None:
+        self.group = group
+        """The `Limits` that replaces these limiters when it is configured again. Their counters outlive them."""
         self.options: dict[str, Any] = {
             name: value for name, value in options.items() if name in LIMITER_OPTIONS and value is not None
         }
         if self.options.get("max_identities") == DEFAULT_MAX_IDENTITIES:
             del self.options["max_identities"]
-        self._name = options.get("name") or ""
+        name = options.get("name") or ""
+        self._name = f"{prefix}.{name}" if prefix else name
         self._by_policies: dict[tuple[Policy, ...], AnyLimiter] = {}
         if "store" not in self.options:
             if given := [name for name in STORE_OPTIONS if name in self.options]:
@@ -57,6 +61,15 @@ class Limiters:
                 _expect_several_policies(self._name)
             self._by_policies.setdefault(policies, self.make(policies, suffix))
         return self._by_policies[policies]
+
+
+class IdleLimiters(Limiters):
+    """Validates like its base, but creates limiters that allow everything and reach no store."""
+
+    def make(self, policies: Policies, suffix: str = "") -> AnyLimiter:
+        # The first limiter of a name sets `max_identities` for good, so this one must not have the real name.
+        name = f"{self._name}{suffix} (off)"
+        return always_allowing(shared(policies, name=name, **self.options | {"store": "memory://"}))
 
 
 def only_counts(limiter: AnyLimiter) -> bool:

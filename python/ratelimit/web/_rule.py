@@ -7,10 +7,11 @@ from .._handle import Handle
 from .._limiter import Limiter
 from .._ratelimit import Decision, Policy, _denies_missing_key, _Terms
 from .._shared import SharedLimiter
+from .._store import is_async
 from ._charges import Charge
 from ._dry_run import DryRunLog, warn_of_shared_counters
 from ._function import Callback
-from ._limiters import AnyLimiter, Limiters, in_use, only_counts
+from ._limiters import AnyLimiter, Limiters, has_async_client, in_use, only_counts
 from ._report import report_once, track_limiter
 from ._request import Request
 from ._workers import warn_of_workers
@@ -98,10 +99,10 @@ class Rule:
             return await exchange.deny(request, (terms, decision), key)
         if type(limiter) is SharedLimiter:
             # `memory://` never waits, so it needs no `acheck` unless a test or a tracer has patched that.
-            is_async = is_shared or getattr(limiter.acheck, "__func__", None) is not ACHECK
+            is_awaited = is_shared or getattr(limiter.acheck, "__func__", None) is not ACHECK
         else:
-            is_async = type(limiter) is not Limiter and isinstance(limiter, SharedLimiter)
-        if is_async and request.can_wait:
+            is_awaited = type(limiter) is not Limiter and isinstance(limiter, SharedLimiter)
+        if is_awaited and request.can_wait:
             decision = await limiter.acheck(key, cost)
         else:
             decision = limiter.check(key) if cost == 1 else limiter.check(key, cost)
@@ -174,7 +175,7 @@ class Rule:
             track_limiter(original)
         if only_counts(original):
             self._require_no_refund()
-        in_use.add(original, self if isinstance(self.limit, Callback) else None)
+        in_use.add(original, self.limiters.group or (self if isinstance(self.limit, Callback) else None))
         return limiter, self._terms_of(limiter), limiter._is_shared
 
     def _terms_of(self, limiter: AnyLimiter) -> _Terms:
@@ -194,6 +195,16 @@ class Rule:
         if self.refund_if is not None or self._cost != 1:
             name = "cost" if self.refund_if is None else "refund_if"
             raise ValueError(f"{name} cannot be given, because the store of this limiter only counts requests")
+
+    def require_sync(self, where: str) -> None:
+        """Raises a TypeError if a callback or the store is async, which the interface `where` cannot await."""
+        limit = self.limit
+        given = {"limit": limit.function if isinstance(limit, Callback) else None, **self.options}
+        names = [name for name in ("limit", "cost", "skip", "on_denied", "store") if is_async(given.get(name))]
+        names += ["key"] if self.key.is_async else []
+        names += ["store"] if not isinstance(limit, Callback) and has_async_client(limit) else []
+        if names:
+            raise TypeError(f"{names[0]} is an async function, but {where} calls plain functions only")
 
     def check_plan_options(self) -> None:
         """Detects at startup what would fail when the plan function first returns a policy string."""
@@ -280,6 +291,24 @@ class Rule:
                 f"ignored_option: store is for texts, but {self.limit} returned a limit that counts in this process. "
                 "Give the store to that limit too, or return text"
             )
+
+
+def rule_of(limit: Any, limiters: Limiters, options: Options) -> Rule:
+    """Builds the rule for the arguments of a `RateLimit`, and raises what its first request would raise."""
+    if isinstance(limit, (Limiter, SharedLimiter)):
+        if limiters.options:
+            named = [name for name in ("store", "lockout_ms") if name in limiters.options]
+            given = " and ".join(named or ["max_identities", "clock"])
+            raise TypeError(f"limit is a Limiter already, so give {given} to it")
+        rule = Rule(limit, limiters, options)
+    elif callable(limit):
+        rule = Rule(Callback("limit", limit), limiters, options)
+        rule.check_plan_options()
+    else:
+        rule = Rule(limiters.make(limit), limiters, options)
+    if isinstance(cost := options.get("cost"), int):
+        Limiter("1/day").peek("any", cost)
+    return rule
 
 
 def optional(option: str, function: Any) -> Callback | None:

@@ -7,7 +7,6 @@ from typing import Any, ParamSpec, TypeVar, cast
 
 from asgiref.sync import iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings
-from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpRequest, HttpResponse, HttpResponseBase
 from django.http.response import ResponseHeaders
 from django.urls import Resolver404, get_resolver
@@ -18,22 +17,23 @@ from django.views.static import serve
 from .._guard import RateLimited
 from ..exception import RateLimitException
 from ._django_routes import Role, class_and_action, instance_of, markable, operation_of, plain_route, role_of
+from ._django_settings import check_setting_is_used, group, limit_of_settings
 from ._function import run
 from ._report import report_once
 from ._request import EnvironRequest, Header, ScopeRequest, carrier
 from ._results import Results, clear_suspicion, is_suspect, results_of, suspect, warn_of_helper
 from ._targets import FOR_ONE_VIEW
 from .exchange import NAME, Denial, Exchange, Withdrawn, as_text
-from .limit import RateLimit, limit_of
+from .group import Limits
+from .limit import RateLimit
 from .routes import NO_ROUTE, Exemption, Route, exemption_of
 
 P = ParamSpec("P")
 R = TypeVar("R")
 
-UNUSED_SETTING = (
-    'missing_middleware: the setting RATELIMIT has no effect. Add "ratelimit.web.django.RateLimitMiddleware" to '
-    "MIDDLEWARE"
-)
+limits: Limits = group
+"""The project's `Limits`, with the options in the setting `RATELIMIT_DEFAULTS`. It follows `override_settings`."""
+
 NINJA_WITHOUT_MIDDLEWARE = (
     "missing_middleware: limits in Django Ninja hold, but allowed requests get no RateLimit headers and no refund_if. "
     'Add "ratelimit.web.django.RateLimitMiddleware" to MIDDLEWARE'
@@ -153,7 +153,7 @@ class RateLimitMiddleware:
 
     Add `"ratelimit.web.django.RateLimitMiddleware"` to `MIDDLEWARE`. The `RATELIMIT` setting defines the site-wide
     limit: a policy string such as `"100/minute"`, a `RateLimit`, or a dict of `limit` and the options of `RateLimit`.
-    Without that setting, only per-view limits apply.
+    Without that setting, only per-view limits apply. Unless it is a `RateLimit`, `RATELIMIT_DEFAULTS` applies to it.
 
     The headers are added even if the view raises, and a `RateLimited` raised by a view becomes a 429 response.
 
@@ -161,7 +161,7 @@ class RateLimitMiddleware:
         get_response: The next middleware or the view. Django passes it.
 
     Raises:
-        ImproperlyConfigured: The `RATELIMIT` setting is invalid.
+        ImproperlyConfigured: One of these settings is invalid.
     """
 
     sync_capable = True
@@ -205,18 +205,6 @@ class RateLimitMiddleware:
         if isinstance(raised, AnsweredRequest):
             return respond(request, raised)
         return response_of(carrier(request)[NAME].deny_raised(raised, EnvironRequest(request.META, request)))
-
-
-def limit_of_settings() -> RateLimit | None:
-    """Builds the limit from the `RATELIMIT` setting."""
-    given = getattr(settings, "RATELIMIT", None)
-    options = dict(given) if isinstance(given, dict) else {"limit": given}
-    if hasattr(settings, "RATELIMIT") and not given:
-        report_once(f"missing_limit: RATELIMIT is {given!r}, so the site has no limit. Give one, or remove the setting")
-    try:
-        return limit_of(options.pop("limit", None), cast(Any, options))
-    except (TypeError, ValueError) as error:
-        raise ImproperlyConfigured(f"RATELIMIT: {error}") from error
 
 
 def limit_target(limit: RateLimit, target: Any) -> Any:
@@ -332,14 +320,6 @@ async def handle_request(
             if exchange.due:
                 await exchange.flush(can_wait)
             exchange.stop_flushing()
-
-
-@functools.cache
-def check_setting_is_used() -> None:
-    """Warns if `RATELIMIT` is set without the middleware. Called for requests that did not pass through it."""
-    is_listed = any("ratelimit" in name.lower() for name in settings.MIDDLEWARE)
-    if getattr(settings, "RATELIMIT", None) is not None and not is_listed:
-        report_once(UNUSED_SETTING)
 
 
 def respond(request: HttpRequest, raised: AnsweredRequest) -> Any:

@@ -78,8 +78,6 @@ class Dependency(params.Depends):
 def dependency_of(limit: RateLimit) -> Callable[[], Any]:
     """Implements `RateLimit.fastapi`."""
     document_denials()
-    # A dependency cannot tell whether it covers one route or many, but `per_route` implies many.
-    is_default = limit._rule.per_route
 
     async def check_limit(connection: HTTPConnection) -> None:
         scope = connection.scope
@@ -88,7 +86,8 @@ def dependency_of(limit: RateLimit) -> Callable[[], Any]:
             exchange = scope[NAME] = Exchange()
             report_once(MISSING_MIDDLEWARE)
         given = connection if scope["type"] == "http" else with_method(connection)
-        denial = await limit.decide(AsgiRequest(scope, given), exchange, is_default)
+        # A dependency cannot tell whether it covers one route or many, but `per_route` implies many.
+        denial = await limit.decide(AsgiRequest(scope, given), exchange, limit._rule.per_route)
         if denial is not None:
             denial = with_handler(denial, scope)
             handlers = scope.get(HANDLERS, ({},))[0]

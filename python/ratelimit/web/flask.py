@@ -138,9 +138,9 @@ def limit_app(limit: RateLimit, app: Flask | Blueprint, blueprint: Blueprint | N
     handle_denials(app)
 
 
-def marks_of(app: Flask) -> dict[Blueprint | None, object]:
+def marks_of(app: Flask) -> dict[object, object]:
     """Returns what is marked in place of each blueprint, which other applications may use without the limit."""
-    marks: dict[Blueprint | None, object] = app.extensions.setdefault("ratelimit.marks", {})
+    marks: dict[object, object] = app.extensions.setdefault("ratelimit.marks", {})
     return marks
 
 

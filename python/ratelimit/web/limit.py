@@ -5,12 +5,11 @@ from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeAlias, TypeVar, 
 
 from .._limiter import Limiter
 from .._shared import SharedLimiter
-from .._store import is_async
 from ._function import Callback
-from ._limiters import Limiters, Policies, has_async_client
+from ._limiters import Limiters, Policies
 from ._report import report_once
 from ._request import Request
-from ._rule import Rule
+from ._rule import Rule, rule_of
 from ._settling import check_true_cost
 from ._targets import check_target, wrong_target
 from .exchange import Denial, Exchange, close_charges
@@ -117,23 +116,12 @@ class RateLimit:
         check_options(options)
         self.enabled = options.get("enabled", True)
         """Whether the limit is active. It can be changed at runtime."""
-        self._override_defaults = options.get("override_defaults", False)
-        self._waived_by = Exemption.OVERRIDABLE if options.get("overridable", True) else Exemption.ALL
-        limiters = Limiters(options)
-        if isinstance(limit, (Limiter, SharedLimiter)):
-            if limiters.options:
-                named = [name for name in ("store", "lockout_ms") if name in limiters.options]
-                given = " and ".join(named or ["max_identities", "clock"])
-                raise TypeError(f"limit is a Limiter already, so give {given} to it")
-            self._rule = Rule(limit, limiters, options)
-        elif callable(limit):
-            self._rule = Rule(Callback("limit", limit), limiters, options)
-            self._rule.check_plan_options()
-        else:
-            self._rule = Rule(limiters.make(limit), limiters, options)
-        if isinstance(cost := options.get("cost"), int):
-            # Raises what a check with this cost would raise.
-            Limiter("1/day").peek("any", cost)
+        self._use(rule_of(limit, Limiters(options), options))
+
+    def _use(self, rule: Rule) -> None:
+        self._rule = rule
+        self._override_defaults = rule.options.get("override_defaults", False)
+        self._waived_by = Exemption.OVERRIDABLE if rule.options.get("overridable", True) else Exemption.ALL
         if self._override_defaults:
             Marks.exist = True
 
@@ -313,13 +301,7 @@ class RateLimit:
         Args:
             where: The name of the sync interface, for the error message.
         """
-        functions = {"limit": self._rule.limit.function} if isinstance(self._rule.limit, Callback) else {}
-        given = {**functions, **self._rule.options}
-        names = [name for name in ("limit", "cost", "skip", "on_denied", "store") if is_async(given.get(name))]
-        names += ["key"] if self._rule.key.is_async else []
-        names += ["store"] if self.limiter and has_async_client(self.limiter) else []
-        if names:
-            raise TypeError(f"{names[0]} is an async function, but {where} calls plain functions only")
+        self._rule.require_sync(where)
 
     def decide(
         self, request: Request, exchange: Exchange, is_default: bool = False

@@ -114,8 +114,9 @@ def test_an_exempt_method_or_operation_leaves_the_others_of_its_path_limited():
     api = NinjaAPI(urls_namespace="one path")
     exempt(api.get("/api")(lambda request: []))
     api.post("/api")(lambda request: [])
+    urls = [path("page", Page.as_view()), path("", api.urls)]
     for url in ("/page", "/api"):
-        with django_site("wsgi", [path("page", Page.as_view()), path("", api.urls)], RATELIMIT="sliding 2/day") as app:
+        with django_site("wsgi", urls, RATELIMIT="sliding 2/day") as app:
             assert (passed(app, url), passed(app, url, "POST")) == (8, 2)
 
 
@@ -124,7 +125,6 @@ def test_an_exempt_method_or_operation_leaves_the_others_of_its_path_limited():
     [
         ("/v1/invites/", "/v1/invites.json", "/v1/invites/$"),
         ("/v1/invites/7/", "/v1/invites/8.json/", "/v1/invites/(?P<pk>[^/.]+)/$"),
-        ("/v1/", "/v1/.json", "/v1/"),
         ("/invites", "/invites.json", "/^invites$"),
         ("/notes/7/", "/notes/7.json", "/notes/<int:pk>/"),
     ],

@@ -124,7 +124,7 @@ def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
 def test_defaults_count_as_in_other_limiters(load: Load) -> None:
     page = load(MIGRATING)
     group = Blueprint("group", "group")
-    page.inline('RateLimit("5/minute", per_route', blueprint=group)
+    page.inline('limits.limit("sliding 5/minute"', app=page["shop"], blueprint=group)
     for url in ("/a", "/b"):
         page["service"].get(url)(lambda: "")
         page["shop"].add_url_rule(url, url, lambda: "")
@@ -229,9 +229,8 @@ def test_custom_responses(load: Load) -> None:
 
 def test_a_reset(load: Load) -> None:
     page = load(WEB)
-    for _ in range(2):
-        assert passed(page["app"], "/reports", "POST", peer="203.0.113.9") == 5
-        page.inline("reports.limiter.reset")
+    page["web"].get("/reset")(page["search"].flask(lambda: page.inline("search.reset") or ""))
+    assert passed(page["web"], "/reset") == 8
 
 
 def test_a_manual_clock(load: Load) -> None:
@@ -285,6 +284,36 @@ def test_only_failed_logins_count(load: Load, interface: str, name: str, option:
     assert [INTERFACES[interface]([limit], Sent(status=status)).status for status in sent] == [*sent[:5], 429]
 
 
+def test_escalating_lockouts(load: Load) -> None:
+    page, clock = load(LOGIN), ratelimit.ManualClock()
+    page["failures"] = ratelimit.Limiter(page["failures"].policies, clock=clock)
+    attempt = functools.partial(page["is_valid"], "192.0.2.1", "ada")
+    assert [attempt(word) for word in ["a"] * 4 + ["correct horse"] + ["a"] * 4].count(True) == 1
+    for wait_s in (30, 60, 120):
+        assert not attempt("wrong")
+        with pytest.raises(ratelimit.RateLimited, match=f"in {wait_s} s"):
+            attempt("correct horse")
+        clock.advance(wait_s * 1000)
+
+
+def test_numbers_per_call(load: Load) -> None:
+    hit = load(MIGRATING, blocks=1)["hit"]
+    assert [hit("search", "ada", 2, 3600) for _ in range(3)] == [True, True, False]
+
+
+def test_the_replacements_for_throttles(load: Load) -> None:
+    from ninja import NinjaAPI
+
+    page, api = load(MIGRATING), NinjaAPI(urls_namespace="recipe")
+    page.inline("api.add_decorator", api=api, user=page["anon"])
+    api.get("/ninja")(lambda request: {})
+    throttles = [page["AnonThrottle"], page["UserThrottle"]]
+    view = type("Api", (APIView,), {"get": staticmethod(hello), "throttle_classes": throttles})
+    with django_site("wsgi", [path("drf", view.as_view()), path("", api.urls)], RATELIMIT_DEFAULTS={}) as app:
+        assert [passed(app, url, times=60) for url in ("/drf", "/ninja")] == [60, 40]
+        assert page["user"].limiter.remaining("192.0.2.1") == 940
+
+
 def test_a_login_that_always_redirects(load: Load) -> None:
     client, passwords = load(LOGIN)["site"].test_client(), ["correct horse"] * 6 + ["wrong"] * 6
     assert [client.post("/session", data={"password": word}).status_code for word in passwords] == [302] * 11 + [429]
@@ -317,9 +346,9 @@ def hello(_: Any) -> HttpResponse:
 def test_the_views_of_django(load: Load, server: str) -> None:
     page, migrating = load(WEB), load(MIGRATING)
     api = type("Api", (APIView,), page.inline("throttle_classes =", "dict({})") | {"post": staticmethod(hello)})
-    replaced = migrating.inline('@RateLimit("5/m")')(hello)
+    replaced = migrating.inline("@limits.limit(", limits=ratelimit.web.Limits(store="memory://", prefix=server))(hello)
     views = [page["send_message"], page["Feedback"].as_view(), api.as_view(), replaced, hello]
-    options = ["skip=lambda request: request.method !", "key=by_header", "skip=lambda request: request.method in"]
+    options = ['methods=["POST', "key=by_header", 'methods=["DELETE']
     views += [migrating.with_option(option).django(hello) for option in [*options, "key=lambda request: request.POST"]]
     urls = [path(str(number), view) for number, view in enumerate(views)]
     with django_site(server, urls, MIDDLEWARE=page["MIDDLEWARE"], RATELIMIT=page["RATELIMIT"]) as app:

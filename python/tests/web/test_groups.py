@@ -1,0 +1,210 @@
+"""`Limits`: declared at import, configured at startup, and reset between tests."""
+
+import gc
+import socket
+import subprocess
+import sys
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+import flask
+import pytest
+from django.core.exceptions import ImproperlyConfigured
+from django.http import HttpResponse
+from django.test import override_settings
+from django.urls import path
+from interfaces import INTERFACES, Request, call, django_site, passed, warns
+
+from ratelimit import Limiter, check_all, shared
+from ratelimit.testing import clear_limits
+from ratelimit.web import Limits, RateLimit, by_header, exempt
+from ratelimit.web.django import limits as of_django
+
+
+@pytest.fixture
+def name():
+    """A name of counters that no other test has."""
+    return uuid.uuid4().hex
+
+
+def app_of(limit, view=lambda: ""):
+    app = flask.Flask("app")
+    app.route("/", methods=["GET", "POST"])(limit.flask(view))
+    return app
+
+
+@pytest.mark.parametrize("interface", INTERFACES)
+def test_limits_follow_a_later_configuration_and_their_own_options_win(interface, redis, name, caplog):
+    limits = Limits(key=lambda: "ada", cost=2)
+    both = [limits.limit("sliding 9/day", name="site", cost=1), limits.limit(lambda: "sliding 4/day", name="own")]
+    with warns(caplog):
+        limits.configure(store=redis.url, prefix=name)
+        answers = [INTERFACES[interface](both, Request()) for _ in range(3)]
+    assert [answer.status for answer in answers] == [200, 200, 429]
+    assert dict(answers[0].headers)["ratelimit-policy"] == '"site";q=9;w=86400, "own";q=4;w=86400'
+    assert shared("sliding 9/day", name=f"{name}.site", store=redis.url).remaining("ada") == 7
+
+
+@pytest.mark.parametrize(
+    ("write", "message"),
+    [
+        (lambda: Limits(on_store_error="lcoal"), "lcoal"),
+        (lambda: Limits(store="memcached://cache"), "memcached"),
+        (lambda: Limits(store=5), "store"),
+        (lambda: Limits(storage_uri="memory://"), "unknown option storage_uri"),
+        (lambda: Limits(name="all"), "write prefix"),
+        (lambda: Limits(prefix=1), "prefix is 1"),
+        (lambda: Limits(fields="all"), "all"),
+        (lambda: Limits().configure(enabled="false"), "enabled is 'false'"),
+        (lambda: Limits().configure(store="redis://host:port"), "port"),
+        (lambda: Limits().limit("5/fortnight", name="a"), "offset 2"),
+        (lambda: Limits().limit("5/day"), "name is missing"),
+        (lambda: Limits().limit("5/day", name="a", lockout_ms=0), "366 days"),
+        (lambda: Limits(enabled=False).shared("5/fortnight", name="a"), "offset 2"),
+        (lambda: Limits(enabled=False).shared("5/day", name="a", key="ada"), "key"),
+        (lambda: Limits(enabled=False, prefix="app").shared("5/day", name=""), "name is ''"),
+    ],
+)
+def test_mistakes_raise_where_they_are_written(write, message):
+    with pytest.raises((TypeError, ValueError), match=message):
+        write()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: the file store needs Linux")
+def test_the_store_is_opened_at_first_use_also_by_a_burst(tmp_path, caplog):
+    app = app_of(Limits(store=f"file://{tmp_path}").limit("sliding 5/day", name="login"))
+    assert not list(tmp_path.iterdir())
+    with warns(caplog), ThreadPoolExecutor(16) as pool:
+        assert list(pool.map(lambda _: call(app).status, range(32))).count(200) == 5
+    assert list(tmp_path.iterdir())
+
+
+def test_a_group_without_a_store_warns_once_at_first_use(name, caplog):
+    with warns(caplog):
+        limits = Limits()
+        app = app_of(limits.limit("sliding 2/day", name=name))
+        clear_limits()
+        caplog.clear()
+    with warns(caplog, "not_configured"):
+        assert (passed(app), limits.shared("sliding 2/day", name=name).remaining("192.0.2.1")) == (2, 0)
+
+
+@pytest.mark.parametrize("scheme", ["redis", "postgres"])
+def test_a_disabled_group_allows_everything_and_reaches_no_store(scheme, caplog):
+    with socket.create_server(("127.0.0.1", 0)) as server, warns(caplog):
+        limits = Limits(store=f"{scheme}://app:secret@127.0.0.1:{server.getsockname()[1]}", on_store_error="deny")
+        closed = limits.limit("0/day", name="closed", enabled=True)
+        apps = [app_of(each) for each in (closed, RateLimit(lambda: closed), limits.limit(Limiter("0/day"), name="a"))]
+        limits.configure(enabled=False)
+        mails = limits.shared("0/day", name="mail")
+        assert [passed(app) for app in apps] == [8, 8, 8]
+        assert mails.check("ada")
+        assert closed.limiter.check("ada")
+        assert check_all((mails.with_limits("0/day"), "ada"))
+        server.settimeout(0.1)
+        with pytest.raises(TimeoutError):
+            server.accept()
+
+
+def test_the_last_configuration_wins_and_a_wrong_one_changes_nothing(name, redis, caplog):
+    async def key(request): ...
+
+    limits = Limits(prefix=name)
+    app = app_of(limits.limit("sliding 2/day", name="login"))
+    limits.configure(enabled=False, methods=["POST"])
+    limits.configure(store=redis.url)
+    mails = limits.shared("1/day", name="mail")
+    with pytest.raises(TypeError, match="key is an async function"):
+        limits.configure(key=key)
+    assert (passed(app), limits.shared("1/day", name="mail")) == (2, mails)
+    limits.enabled = False
+    assert passed(app) == 8
+    limits.enabled = True
+    assert passed(app) == 0
+    with warns(caplog, "not_configured"):
+        limits.configure()
+    assert passed(app) == 2
+
+
+def test_a_request_in_flight_finishes_on_its_old_limiter(name):
+    limits = Limits(store="memory://", prefix="old")
+    limit = limits.limit("sliding 9/day", name=name)
+    old = limit.limiter
+    call(app_of(limit, lambda: limits.configure(prefix="new") or limit.settle(flask.request, 4) or ""))
+    assert (old.remaining("192.0.2.1"), limit.limiter.remaining("192.0.2.1")) == (5, 9)
+
+
+def test_configure_sets_the_cap_and_takes_a_function_as_the_store(name):
+    limits, keys = Limits(prefix="app"), []
+    limit = limits.limit("9/day", name=name)
+    limits.configure(max_identities=1)
+    assert [limit.limiter.check(key).kind for key in "ab"] == ["allowed", "saturated"]
+    limits.configure(store=lambda key, *_: keys.append(key) or 1)
+    assert limit.limiter.allow("ada")
+    assert f"app.{name}" in keys[0]
+
+
+def test_clear_limits_reaches_a_group(redis, name):
+    shared("sliding 1/day", name=name, store=redis.url).check("192.0.2.1")
+    app = app_of(Limits(store=redis.url).limit("sliding 1/day", name=name))
+    limits = Limits(store="memory://")
+    assert limits.shared("sliding 1/day", name=name).allow("ada")
+    own = app_of(limits.limit("sliding 2/day", name=name))
+    assert passed(own) == 2
+    limits.configure(prefix="other")
+    gc.collect()
+    clear_limits()
+    limits.configure()
+    assert passed(own) == 2
+    assert passed(app) == 1
+    assert limits.shared("sliding 1/day", name=name).allow("ada")
+
+
+def test_flask_reads_the_settings_of_flask_limiter(redis, name, caplog):
+    limits = Limits(override_defaults=True)
+    limits.configure(key=by_header("x-key"))
+    views = {"a": lambda: "", "b": lambda: "", "free": exempt(lambda: "")}
+    views["own"] = limits.limit("sliding 7/day", name="own").flask(lambda: "")
+
+    def allowed(**settings):
+        app = flask.Flask("app")
+        app.config.update(RATELIMIT_DEFAULT="sliding 2/day", RATELIMIT_APPLICATION="sliding 9/day", **settings)
+        app.config.update(RATELIMIT_STORAGE_URI=redis.url, RATELIMIT_KEY_PREFIX=name)
+        limits.init_app(app)
+        limits.init_app(app)
+        for url, view in views.items():
+            app.add_url_rule(f"/{url}", url, view)
+        ada = [("x-key", b"ada")]
+        assert call(app, "/static/a.css", lines=ada).status == call(app, "/none", lines=ada).status == 404
+        return [passed(app, f"/{url}", lines=ada) for url in views]
+
+    with warns(caplog, "ignored_option"):
+        assert allowed(RATELIMIT_ENABLED=False, RATELIMIT_STRATEGY="moving-window") == [8] * 4
+        assert allowed() == [2, 2, 8, 5]
+    assert shared("sliding 9/day", name=f"{name}.application", store=redis.url).remaining("ada") == 0
+    with pytest.raises(TypeError, match=r"RATELIMIT_ENABLED.*'no', must be True or False"):
+        allowed(RATELIMIT_ENABLED="no")
+
+
+def test_django_follows_override_settings(name):
+    own = of_django.limit("sliding 1/day", name="own").django(lambda request: HttpResponse())
+    urls = [path("own", own), path("", lambda request: HttpResponse())]
+    with django_site("wsgi", urls, RATELIMIT="sliding 3/day", RATELIMIT_DEFAULTS={"prefix": name}) as app:
+        assert (passed(app, "/own"), passed(app)) == (1, 2)
+        with override_settings(RATELIMIT_DEFAULTS={"enabled": False}):
+            assert passed(app, "/own") == 8
+        with pytest.raises(ImproperlyConfigured, match="RATELIMIT_DEFAULTS: unknown option url"):
+            override_settings(RATELIMIT_DEFAULTS={"url": "memory://"}).enable()
+        assert passed(app) == 0
+
+
+def test_django_reads_its_setting_at_first_use(tmp_path, monkeypatch):
+    (tmp_path / "project.py").write_text(
+        "from ratelimit.web.django import limits\n"
+        "RATELIMIT = limits.limit('9/day', name='site')\n"
+        "RATELIMIT_DEFAULTS = {'prefix': 'shop'}"
+    )
+    monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "project")
+    program = "from ratelimit.web.django import limits; print(limits.shared('1/day', name='mail').name)"
+    done = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, text=True, capture_output=True, check=False)
+    assert (done.stdout, done.stderr) == ("shop.mail\n", "")
