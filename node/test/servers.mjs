@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 
 /**
  * A route: its path, its limits with their options, the outermost first, and what answers: a function of the URL, the
- * request and the limits (each with `settle` and `refund`) that returns `{ status, headers, body }`, where the body is
+ * request and the limits (each with `settle`, `refund` and `reset`) that returns `{ status, headers, body }`, where the body is
  * text or a generator. It may be async or throw.
  */
 const answerOf = async ({ answer }, url, request, limits) =>
@@ -54,7 +54,7 @@ function onExpress(packageName) {
   };
 }
 
-async function onFastify({ rateLimit, settle, refund }, routes) {
+async function onFastify({ rateLimit, settle, refund, reset }, routes) {
   const { default: Fastify } = await import("fastify");
   const app = Fastify({ exposeHeadRoutes: true });
   await app.register(rateLimit);
@@ -66,6 +66,7 @@ async function onFastify({ rateLimit, settle, refund }, routes) {
     const names = [...outer.map(([, options]) => options?.name ?? "unnamed"), undefined];
     const limits = names.map((name) => ({
       settle: (request, cost) => settle(request, cost, name), refund: (request) => refund(request, name),
+      reset: (request) => reset(request, name),
     }));
     const handler = async (request, reply) => {
       const { status, headers, body } = await answerOf(route, request.url, request, limits);

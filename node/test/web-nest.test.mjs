@@ -47,6 +47,14 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
       ],
     }, { a: [200], b: [429], own: [200, 200, 429], free: [200, 200], both: [200, 429], c: [200, 200], d: [200, 429], e: [200, 429] });
 
+    each(`other methods keep their default limit, ${hasModule ? "with" : "without"} the module`, {
+      imports: hasModule ? [RateLimitModule.forRoot(ONE)] : [],
+      controllers: [controller(
+        { get: [RateLimit(TWO, { methods: ["GET"] })], post: [RateLimit(TWO, { methods: ["POST"] })] },
+        ...(hasModule ? [] : [RateLimit(ONE)]),
+      )],
+    }, { get: [200, 200, 429], post: [200, 429] });
+
     each(`a dry run replaces no limit, ${hasModule ? "with" : "without"} the module`, {
       imports: hasModule ? [RateLimitModule.forRoot(TWO)] : [],
       controllers: [controller({ a: [RateLimit(TWO, { dryRun: true })] }, RateLimit(ONE)), controller({ b: [RateLimit(ONE, { dryRun: true })] })],

@@ -7,7 +7,7 @@ import type { NamedLimits } from "./named.js";
 import { type Limit, type Options, type RequestLimiter, checkLimitOptions } from "./options.js";
 import { Plans } from "./plans.js";
 import { type MaybePromise, type Platform, isPromise, then } from "./platform.js";
-import { type Settlement, refundCharges, settleCharges } from "./settle.js";
+import { type Settlement, refundCharges, resetCharges, settleCharges } from "./settle.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
 
 /**
@@ -88,6 +88,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   readonly #hasStore: boolean;
   /** The limiters that plans have used, with each view replaced by its original. */
   readonly #used = new WeakSet<object>();
+  readonly #methods: string[] | undefined;
 
   constructor(
     platform: Platform<R, C>,
@@ -102,15 +103,23 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     this.#owners = [...choosers, this];
     this.#platform = platform;
     this.#plans = plans;
+    this.#methods = options.methods?.map((method) => method.toUpperCase());
+    if (this.#methods?.includes("GET")) this.#methods.push("HEAD");
     if (typeof source !== "function") this.#fixed = new FixedLimit(platform, source, options, warn, this.#owners);
     else if (LIMIT in source) wrongType("limit", source, "a limit, not a middleware. Attach the middleware itself");
     else FixedLimit.checkOptions(platform, options, warn);
   }
 
-  /** Adds `settle` and `refund` to the middleware, and lets a plan function return it. */
+  /** Adds `settle`, `refund` and `reset` to the middleware, and lets a plan function return it. */
   mark<M extends object>(middleware: M): M & Settlement<R> {
     const settle = (request: R, cost: number) => settleCharges([this], request, cost);
-    return Object.assign(middleware, { [LIMIT]: this, settle, refund: (request: R) => refundCharges([this], request) });
+    const refund = (request: R) => refundCharges([this], request);
+    return Object.assign(middleware, { [LIMIT]: this, settle, refund, reset: (request: R) => resetCharges([this], request) });
+  }
+
+  /** Returns whether the option `methods` selects the request. */
+  appliesTo(request: R): boolean {
+    return this.#methods?.includes(this.#platform.method(request).toUpperCase()) ?? true;
   }
 
   /** Evaluates a request, and returns `null` if it may proceed. The headers to set are then in its charges. */
@@ -135,7 +144,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   #evaluate(request: R, context: C): MaybePromise<Denial<O> | null> {
     const { enabled, skip, countPreflight } = this.options;
     if (enabled === false || attached.disabled > 0) return null;
-    if (!countPreflight && this.#isPreflight(request)) return this.#pass(request);
+    if (!this.appliesTo(request) || (!countPreflight && this.#isPreflight(request))) return this.#pass(request);
     if (skip === undefined) return this.#decide(request, context);
     return then(skip(request, context), (isSkipped: unknown) => {
       if (typeof isSkipped !== "boolean" && isSkipped !== undefined && isSkipped !== null) {

@@ -27,15 +27,19 @@ export interface Charge {
   /** Referenced even if it took nothing, because its terms are freed when it is collected. */
   readonly limit: Charged;
   readonly terms: number;
+  /** `undefined` if the limit skipped the request. */
+  readonly key: Key | undefined;
   /** What the headers show, or `null` if the limit was not checked. */
   decision: Decision | null;
   readonly taken: Taken | null;
   /**
    * A checked request is `held`, and one that costs 0 is `free`. If `refundIf` has `refunded` it, the handler can still
-   * settle it. It is `closed` for good by the handler's first `settle` or `refund`, by its own denial and by a rollback,
-   * and at once if it is not checked.
+   * settle it. It is `closed` for good by the handler's first `settle` or `refund`, by `reset`, by its own denial and by
+   * a rollback, and at once if it is not checked.
    */
   state: "held" | "free" | "refunded" | "closed";
+  /** The handler's `settle` or `refund`, if it is async. */
+  correction?: Promise<unknown> | undefined;
 }
 
 /** What a limiter decided about a request. */
@@ -45,6 +49,8 @@ export interface Taken<R = unknown, C = unknown> {
   readonly key: Key;
   readonly decision: Decision;
 }
+
+const ONLY_COUNTS = 'a function as store only counts requests. Write store: "redis://…"';
 
 /** Holds what the limits of a request took, the outermost first. */
 export class Charges {
@@ -127,7 +133,7 @@ export class Charges {
   rollBack(): void {
     for (const { limit, taken } of this.#denied?.splice(0) ?? []) {
       const { key, decision } = taken as Taken;
-      this.#attempt(limit.warn, () => undo(limit.limiter, key, decision));
+      this.#attempt(limit, () => undo(limit.limiter, key, decision));
     }
   }
 
@@ -156,7 +162,7 @@ export class Charges {
       }
       const { request, context, key, decision } = taken as Taken<never, never>;
       const matches = () => (typeof refundIf === "function" ? refundIf(status, request, context) : refunds(refundIf, status));
-      this.#attempt(warn, () => then(matches(), (isRefunded) => {
+      this.#attempt(charge.limit, () => then(matches(), (isRefunded) => {
         if (isRefunded === undefined) {
           warn("wrong_result", "refundIf returned nothing, so the request counts. Return true or false", "refundIf");
         }
@@ -171,7 +177,21 @@ export class Charges {
     return open.map((charge) => {
       const call = this.#correction(charge, cost);
       charge.state = "closed";
-      return call && this.#attempt(charge.limit.warn, call);
+      return (charge.correction = call && this.#attempt(charge.limit, call));
+    });
+  }
+
+  /** Resets the keys with which a limit checked the request, and closes its charges. Returns the calls in flight. */
+  reset(owner: object): unknown[] {
+    return this.all.map((charge) => {
+      const { limit, limit: { limiter, owners, warn }, key, correction } = charge;
+      if (key === undefined || !owners.includes(owner)) return undefined;
+      charge.state = "closed";
+      this.#denied = this.#denied?.filter((other) => other !== charge);
+      if (countsOnly(limiter)) return ignored(warn, "reset", ONLY_COUNTS);
+      if (limiter.reset === undefined) misuse("limit", "the limiter has no method reset. Add reset(key) to it");
+      // A store may reorder calls in flight, and a late `settle` would charge the key again.
+      return this.#attempt(limit, () => then(correction, () => limiter.reset?.(key)), "reset_failed", "the key was not reset");
     });
   }
 
@@ -184,7 +204,7 @@ export class Charges {
       return void warn("zero_estimate", `settle charged nothing, because the limit "${name}" took a cost of 0 for the request. ${instead}`);
     }
     if (countsOnly(limiter)) {
-      return void ignored(warn, cost ? "settle" : "refund", 'a function as store only counts requests. Write store: "redis://…"');
+      return void ignored(warn, cost ? "settle" : "refund", ONLY_COUNTS);
     }
     const { key, decision } = taken;
     // The `settle` of a user's own limiter is promised an allowed decision, and a cost of at least 1.
@@ -200,12 +220,14 @@ export class Charges {
   #refund(charge: Charge, call: () => unknown): Promise<unknown> | undefined {
     if (!holdsPermits(charge)) return undefined;
     charge.state = "refunded";
-    return this.#attempt(charge.limit.warn, call);
+    return this.#attempt(charge.limit, call);
   }
 
   /** Runs an action and adds it to `pending`. An error becomes a warning, because it must not break the response. */
-  #attempt(warn: Warn, action: () => unknown): Promise<unknown> | undefined {
-    const fail = (error: unknown) => warn("refund_failed", `permits were not given back, so the request counts: ${error}`);
+  #attempt(
+    limit: Charged, action: () => unknown, code = "refund_failed", effect = "permits were not given back, so the request counts",
+  ): Promise<unknown> | undefined {
+    const fail = (error: unknown) => limit.warn(code, `${effect}: ${error}`);
     try {
       const result = action();
       if (!isPromise(result)) return undefined;

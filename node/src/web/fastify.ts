@@ -13,7 +13,7 @@ import { notePassed } from "./settle-by-name.js";
 import { type Warn, noResponse, warnOnce } from "./warnings.js";
 
 export * from "./exports.js";
-export { refund, settle } from "./settle-by-name.js";
+export { refund, reset, settle } from "./settle-by-name.js";
 
 const HOOKS = ["onRequest", "preParsing", "preValidation", "preHandler"] as const;
 type HookName = (typeof HOOKS)[number];

@@ -88,9 +88,10 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     return this.#check(request, context, key, typeof cost === "number" ? cost : cost(request, context));
   }
 
-  /** Lets a request through without checking the limiter. The limit's policy names stay reserved. */
-  pass(request: R, state: Charge["state"] = "closed"): null {
-    this.#charges(request).add({ limit: this, terms: this.terms, decision: null, taken: null, state });
+  /** Lets a request through without checking the limiter. The limit's policy names stay reserved. Only a free request has a key. */
+  pass(request: R, key?: Key): null {
+    const state = key === undefined ? "closed" : "free";
+    this.#charges(request).add({ limit: this, terms: this.terms, key, decision: null, taken: null, state });
     return null;
   }
 
@@ -105,7 +106,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   /** The only place where middleware checks a limiter. */
   #check(request: R, context: C, key: Key, cost: MaybePromise<number>): MaybePromise<Denial<O> | null> {
     if (isPromise(cost)) return cost.then(this.#check.bind(this, request, context, key));
-    if (cost === 0) return this.pass(request, "free");
+    if (cost === 0) return this.pass(request, key);
     if (cost === undefined) {
       this.warn("wrong_result", "cost returned nothing, so the request takes 1 permit. Return 0 or more", "cost");
       cost = 1;
@@ -130,7 +131,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
       if (onDenied === undefined || !this.#platform.canWaive) charges.rollBack();
     }
     const taken = { request, context, key, decision };
-    const charge: Charge = { limit, terms: this.terms, decision, taken, state: decision.allowed || dryRun ? "held" : "closed" };
+    const charge: Charge = { limit, terms: this.terms, key, decision, taken, state: decision.allowed || dryRun ? "held" : "closed" };
     charges.add(charge);
     if (this.refundIf !== undefined) charges.hasRefunds = true;
     this.publish(taken);

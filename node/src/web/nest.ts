@@ -21,7 +21,7 @@ import type { Settlement } from "./settle.js";
 import { noResponse } from "./warnings.js";
 
 export * from "./exports.js";
-export { refund, settle } from "./settle-by-name.js";
+export { refund, reset, settle } from "./settle-by-name.js";
 
 /**
  * Options of the Nest guard, decorator and module.
@@ -199,19 +199,20 @@ class Limits implements CanActivate, NestInterceptor {
     // The module and each decorator add a guard. The first to run checks all limits.
     if (request[WAITING] !== undefined) return true;
     const waiting: NestLimit[] = (request[WAITING] = []);
-    for (const limit of this.#limitsOf(levels, this.#named ?? namedLimitsOf(applicationOf(context)))) {
+    for (const limit of this.#limitsOf(levels, this.#named ?? namedLimitsOf(applicationOf(context)), context)) {
       if (limit.options.afterGuards && context.getType() === "http") waiting.push(limit);
       else await enforce(limit, context);
     }
     return true;
   }
 
-  /** Returns the limits of the first level. They replace those of the further levels, unless all are dry runs. */
-  #limitsOf([rules, ...further]: readonly Rule[][], named: NamedLimits): NestLimit[] {
+  /** Returns the limits of the first level. They replace those of the further levels, unless all are dry runs or for other methods. */
+  #limitsOf([rules, ...further]: readonly Rule[][], named: NamedLimits, context: ExecutionContext): NestLimit[] {
     if (rules === undefined) return this.byDefault === undefined ? [] : [this.byDefault];
     const limits = rules.map((rule) => rule(this.byDefault?.options ?? {}, named));
-    const replaces = limits.length === 0 || limits.some(({ options }) => !options.dryRun);
-    return replaces ? limits : [...this.#limitsOf(further, named), ...limits];
+    const applies = (limit: NestLimit) => context.getType() !== "http" || limit.appliesTo(context.switchToHttp().getRequest());
+    const replaces = limits.length === 0 || limits.some((limit) => !limit.options.dryRun && applies(limit));
+    return replaces ? limits : [...this.#limitsOf(further, named, context), ...limits];
   }
 
   async intercept(...[context, next]: Parameters<NestInterceptor["intercept"]>) {

@@ -4,7 +4,7 @@ import type { TermsOptions } from "../http.js";
 import type { Key } from "../key.js";
 import type { Policy } from "../policy.js";
 import type { SharedOptions } from "../shared.js";
-import { checkOptions, isStore, misuse, refunds, wrongType } from "../internal.js";
+import { checkOptions, isStore, misuse, refunds, show, wrongType } from "../internal.js";
 import type { KeySource } from "./key.js";
 import type { Policies } from "./limiters.js";
 import type { MaybePromise, Platform } from "./platform.js";
@@ -40,6 +40,12 @@ export interface RequestLimiter {
    * @param cost - The actual number of permits, at least 1.
    */
   settle?(key: Key, decision: Decision, cost: number): unknown;
+  /**
+   * Forgets a key and lifts its block. Only the middleware's `reset` and `resetKey` call it.
+   *
+   * @param key - The key that was checked.
+   */
+  reset?(key: Key): unknown;
   /** Forgets all keys. Only `clearLimits` calls it. */
   clear?(): unknown;
 }
@@ -122,6 +128,8 @@ export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
   readonly key?: KeySource<R, C> | undefined;
   /** The permits that a request takes, or a function that returns them, with 0 for a free request. Defaults to 1. */
   readonly cost?: number | ((request: R, context: C) => MaybePromise<number>) | undefined;
+  /** The HTTP methods to limit, such as `["POST"]`. `GET` includes `HEAD`. Defaults to all methods. */
+  readonly methods?: readonly string[] | undefined;
   /**
    * Returns `true` to exempt a request from this limit.
    *
@@ -175,7 +183,7 @@ export interface Options<R, C> extends LimitOptions<R, C> {
 
 const OF_A_STORE = ["deadlineMs", "onStoreError", "refusalMemoryMs"] as const;
 const NAMES = [
-  "key", "cost", "skip", "refundIf", "dryRun", "onDenied", "onMissingKey", "countPreflight", "name", "names",
+  "key", "cost", "methods", "skip", "refundIf", "dryRun", "onDenied", "onMissingKey", "countPreflight", "name", "names",
   "fields", "saturatedStatus", "lockoutMs", "maxIdentities", "clock", "enabled", "store", ...OF_A_STORE,
 ];
 
@@ -187,6 +195,7 @@ export function checkLimitOptions<R, C>(
   const { cost = 1, refundIf, onMissingKey = "allow", name, names, store } = options;
   checkTypes(options, "boolean", "dryRun", "countPreflight", "enabled", "perRoute");
   checkTypes(options, "function", "skip", "onDenied");
+  if (options.methods !== undefined) checkMethods(options.methods);
   const isCost = typeof cost === "function" || (Number.isInteger(cost) && cost > 0 && cost < 2 ** 32);
   if (!isCost) wrongType("cost", cost, "a function or an integer from 1 to 4294967295");
   if (refundIf !== undefined && typeof refundIf !== "function") {
@@ -210,6 +219,13 @@ export function checkLimitOptions<R, C>(
     const advice = 'For a limiter or its views give the option to shared(…). For a text add store: "memory://"';
     if (options[option] !== undefined) misuse(option, `${option} needs store. ${advice}`);
   }
+}
+
+function checkMethods(methods: unknown): void {
+  const isToken = (method: unknown) => typeof method === "string" && /^[\w!#$%&'*+.^`|~-]+$/.test(method);
+  if (Array.isArray(methods) && methods.length > 0 && methods.every(isToken)) return;
+  const shown = Array.isArray(methods) ? `[${methods.map(show).join(", ")}]` : show(methods);
+  misuse("methods", `methods is ${shown}, must be a list of HTTP methods, such as ["POST"]`);
 }
 
 /** Throws if one of these options is set to a value of another type. */

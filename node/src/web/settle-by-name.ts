@@ -2,7 +2,7 @@
 import { wrongType } from "../internal.js";
 import { chargesIn } from "./charges.js";
 import type { LimitOptions } from "./options.js";
-import { refundCharges, settleCharges } from "./settle.js";
+import { refundCharges, resetCharges, settleCharges } from "./settle.js";
 import type { Warn } from "./warnings.js";
 
 /** A limit that a request has passed through. */
@@ -95,4 +95,17 @@ export function settle(request: object, cost: number, name?: string): Promise<vo
  */
 export function refund(request: object, name?: string): Promise<void> {
   return refundCharges(find(request, name), request);
+}
+
+/**
+ * Forgets the key with which a limit checked a request, and lifts its block, as after a successful login. It also
+ * works after `refund` or `settle`, and later ones do nothing. It does nothing if the limit did not check the request.
+ *
+ * @param request - The request that your handler received.
+ * @param name - The `name` of the limit. Defaults to the last limit that ran, usually the route's own.
+ * @returns A promise that resolves once the store has replied or failed. It never rejects.
+ * @throws If the request has limits but none or several with this name.
+ */
+export function reset(request: object, name?: string): Promise<void> {
+  return resetCharges(find(request, name), request);
 }

@@ -3,7 +3,7 @@ import { Limiter, wrongType } from "../internal.js";
 import { chargesIn } from "./charges.js";
 
 /**
- * The methods with which a handler corrects what a limit took for its request. Only the first correction of a request
+ * The methods with which a handler corrects what a limit took for its request. Only the first `settle` or `refund`
  * counts, and it overrides `refundIf`. They do nothing if the limit did not check the request, and work after the
  * response has started. The headers show the decision before the correction.
  *
@@ -27,6 +27,14 @@ export interface Settlement<R> {
    * @returns A promise that resolves once the store has replied or failed. It never rejects.
    */
   refund(request: R): Promise<void>;
+  /**
+   * Forgets the key with which this limit checked a request, and lifts its block, as after a successful login. It also
+   * works after `refund` or `settle`, and later ones do nothing. It does nothing if the limit did not check the request.
+   *
+   * @param request - The framework's request, or its context in Koa and Hono.
+   * @returns A promise that resolves once the store has replied or failed. It never rejects.
+   */
+  reset(request: R): Promise<void>;
 }
 
 /** Settles what these limits took for a request. */
@@ -43,6 +51,12 @@ export function settleCharges(owners: readonly object[], request: unknown, cost:
 export function refundCharges(owners: readonly object[], request: unknown): Promise<void> {
   checkRequest(request);
   return correct(owners, request, null);
+}
+
+/** Resets the keys with which these limits checked a request. */
+export function resetCharges(owners: readonly object[], request: unknown): Promise<void> {
+  checkRequest(request);
+  return Promise.all(owners.flatMap((owner) => chargesIn(request)?.reset(owner))).then(() => {});
 }
 
 function checkRequest(request: unknown): asserts request is object {

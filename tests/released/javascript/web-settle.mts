@@ -51,3 +51,9 @@ forNest.refund satisfies (request: express.Request, name?: string) => Promise<vo
 
 ({ policies: limiter.policies, check: limiter.check, refund: () => 0, settle: () => 0 }) satisfies forFetch.RequestLimiter;
 assert.equal(limiter.remaining("ada"), 70);
+
+const onPost = forFetch.rateLimit(limiter, { key, methods: ["POST"] });
+await onPost((request) => onPost.reset(request).then(() => new Response()))(new Request("http://localhost/", { method: "POST" }));
+assert.equal(limiter.remaining("ada"), 100);
+forFastify.reset satisfies (request: object, name?: string) => Promise<void>;
+forNest.reset satisfies (request: express.Request, name?: string) => Promise<void>;
