@@ -10,7 +10,9 @@ const sources = Object.entries(manifest.exports)
 /** Names each module by its import path. */
 function importPaths(app) {
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
-    for (const module of project.children) module.name = module.name.replace(/^(index|web|metrics)/, manifest.name);
+    for (const module of project.children) {
+      module.name = module.name.replace(/^testing/, "web/testing").replace(/^(index|web|metrics)/, manifest.name);
+    }
   });
 }
 

@@ -28,6 +28,7 @@ const bundle = (entry, file, format) =>
  * finds, and uploads, only the WebAssembly that a middleware can use. Both entry points run `setup` in their common chunk.
  */
 function bundleForWorkers(runtime, setup, query) {
+  writeImporter(runtime, "testing.wasm", query);
   const sources = {
     [runtime]: 'export * from "./index.js"; export { default } from "./index.js";',
     [`${runtime}-internal`]: 'export * from "./internal.js";',
@@ -62,13 +63,17 @@ const containedOnce = {
 };
 
 /** Workers import WebAssembly. Each part gets a file for that, because bundlers drop unused files but no single imports. */
+function writeImporter(runtime, name, query) {
+  const file = `${runtime}-${basename(name, ".wasm")}.mjs`;
+  writeFileSync(join(dist, file), `import part from "./${name}${query}";\nexport default part;\n`);
+  return file;
+}
+
 const imported = (runtime, query) => ({
   name: "imported",
   setup(build) {
     build.onResolve({ filter: /\.wasm(\?stores)?$/ }, ({ path }) => {
-      const name = basename(path, "?stores");
-      const file = `${runtime}-${basename(name, ".wasm")}.mjs`;
-      writeFileSync(join(dist, file), `import part from "./${name}${query}";\nexport default part;\n`);
+      const file = writeImporter(runtime, basename(path, "?stores"), query);
       // Under the condition `ratelimit-memory` a worker has no code of stores, whatever it imports.
       return { path: `${/stores|records|redis/.test(path) ? "#stores" : "."}/${file}`, external: true };
     });
@@ -121,6 +126,22 @@ function exporters(format) {
   });
 }
 
+/** Builds `ratelimit-rs/testing`. Only it names its part of the WebAssembly, so Wrangler uploads that for no other program. */
+function testHelpers(format) {
+  const extension = format === "esm" ? ".mjs" : ".cjs";
+  const outside = {
+    name: "outside",
+    setup(build) {
+      build.onResolve({ filter: /\/web\/testing\.js$/ }, () => ({ path: `../web/testing${extension}`, external: true }));
+      if (format === "esm") build.onResolve({ filter: /\.wasm$/ }, () => ({ path: "#testing", external: true }));
+    },
+  };
+  return build({
+    ...COMMON, format, entryPoints: [join(node, "src/testing/index.ts")], outfile: join(dist, `testing/index${extension}`),
+    loader: { ".wasm": "base64" }, plugins: [internalFor(format), outside],
+  });
+}
+
 async function command(name) {
   await build({
     entryPoints: [join(node, `src/entry-${name}.ts`)], outfile: join(dist, `${name}.mjs`), define,
@@ -162,6 +183,7 @@ function removeComments(file) {
 
 async function code() {
   writeFileSync(join(dist, "nothing.mjs"), "export default undefined;\n");
+  await bundle("../dist/testing.wasm", "wasm-testing.mjs", "esm");
   await bundle("entry-node.ts", "node.cjs", "cjs");
   await bundle("entry-wasm.ts", "wasm.mjs", "esm");
   await bundle("entry-wasm.ts", "wasm.cjs", "cjs");
@@ -186,6 +208,6 @@ export async function buildDist(isChecked) {
   writeTypes(isChecked);
   addonFiles();
   await code();
-  for (const format of ["esm", "cjs"]) await Promise.all([middlewares(format), exporters(format)]);
+  for (const format of ["esm", "cjs"]) await Promise.all([middlewares(format), exporters(format), testHelpers(format)]);
   for (const name of ["command", "copy"]) await command(name);
 }

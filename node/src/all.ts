@@ -125,8 +125,8 @@ function readParts(given: readonly Part[]): CallTarget & { readonly parts: Packe
   if (!Array.isArray(given)) wrongType("parts", given, "a list such as [[limiter, key], [other, key, cost]]");
   const parts = Array.from(given, readPart);
   const all = parts.map(({ counts }) => counts);
-  const [timed, ...others] = all.filter(({ traits }) => traits.clock !== undefined);
-  if (others.some(({ traits }) => traits.clock !== timed?.traits.clock)) {
+  const [timed, ...others] = all.filter(({ clock }) => clock !== undefined);
+  if (others.some(({ clock }) => clock !== timed?.clock)) {
     misuse("clock", "the limiters have different clocks. Give the same clock to all of them");
   }
   return {
@@ -137,7 +137,7 @@ function readParts(given: readonly Part[]): CallTarget & { readonly parts: Packe
     hasClient: all.some(({ hasClient }) => hasClient),
     start(timeoutMs) {
       const nowMs = this.now();
-      const numbers = Float64Array.from(parts.flatMap(({ counts, cost, isList }) => [counts.number, cost, Number(isList)]));
+      const numbers = Float64Array.from(parts.flatMap(({ counts, cost, isList }) => [counts.active, cost, Number(isList)]));
       load(waitingPart);
       poll(load(allPart).checkAll(numbers, pack(parts.map(({ packed }) => packed)), nowMs, timeoutMs), nowMs);
     },

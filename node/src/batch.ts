@@ -13,10 +13,12 @@ export function checkMany(counts: Counts, keys: readonly KeyLike[], cost: number
   // The engine reads the system clock once per batch. Several batches need one timestamp, so it is read here.
   const once = () => (Number.isNaN(ownMs) ? engine.now() : ownMs);
   let runs = read(keys) as readonly (string | Uint8Array)[];
-  if (!areText(runs)) {
+  // WebAssembly has no batch code for the stand-in of a disabled limiter.
+  const hasStandIn = counts.active !== counts.number;
+  if (hasStandIn || !areText(runs)) {
     const all = runs.map(readKey);
     all.forEach(checkKey);
-    if (all.some(Array.isArray)) {
+    if (hasStandIn || all.some(Array.isArray)) {
       const nowMs = once();
       return all.map((key) => (hot.check(counts.begin(key, nowMs, cost)), result()));
     }

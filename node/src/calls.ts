@@ -196,6 +196,10 @@ export class PendingCall implements Sleeper {
   #leave(): void {
     calls[this.number] = undefined;
     this.number = 0;
+    this.stopSleeping();
+  }
+
+  stopSleeping(): void {
     const clock = this.target.manualClock;
     if (clock === undefined) clearAlarm(this);
     else sleepersOf(clock).delete(this);

@@ -71,6 +71,8 @@ export interface Traits {
   readonly store?: "memory" | "file" | "counter" | "other" | undefined;
   /** The `store` option of `shared`. */
   readonly source?: unknown;
+  /** The option of `shared`, which reopening a file store needs. */
+  readonly maxIdentities?: number | undefined;
   /** The store's callback, referenced here so that it lives as long as the limiter and its calls. */
   readonly sender?: object | undefined;
 }
@@ -97,8 +99,18 @@ export class Counts implements CallTarget {
     return this;
   }
 
+  /** The clock of decisions. `ratelimit-rs/testing` replaces this getter. */
+  get clock(): Clock | undefined {
+    return this.traits.clock;
+  }
+
+  /** The ID that operations on keys run on. `ratelimit-rs/testing` replaces this getter. */
+  get active(): number {
+    return this.#entry.number || this.#openView();
+  }
+
   get manualClock(): ManualClock | undefined {
-    const { clock } = this.traits;
+    const { clock } = this;
     return clock instanceof ManualClock ? clock : undefined;
   }
 
@@ -147,7 +159,7 @@ export class Counts implements CallTarget {
   }
 
   now(): number {
-    const { clock } = this.traits;
+    const { clock } = this;
     return clock === undefined ? NaN : integer("now_ms", clock instanceof ManualClock ? clock.nowMs : clock());
   }
 
@@ -159,7 +171,7 @@ export class Counts implements CallTarget {
     const own = typeof key === "string" && key !== "" ? key : ownKey(key);
     const bytes = typeof own === "string" ? own : encode(own);
     if (!Number.isSafeInteger(cost)) integer("cost", cost);
-    const { number } = this;
+    const number = this.active;
     const { slots } = hot;
     slots[LIMITER] = number;
     slots[COST] = cost;
@@ -219,7 +231,7 @@ export class Counts implements CallTarget {
     begin: (limiter: number, key: Uint8Array, isList: boolean, ...rest: Rest) => number, key: KeyLike, ...rest: Rest
   ): void {
     const own = ownKey(key);
-    poll(begin(this.number, packKey(own), Array.isArray(own), ...rest));
+    poll(begin(this.active, packKey(own), Array.isArray(own), ...rest));
     if (hot.slots[OUTCOME] === FAILED) result();
   }
 

@@ -92,7 +92,7 @@ function partsOf(limiter: unknown, parts: readonly PackedPart[]): PackedPart[] {
 
 function startSettle({ counts, packed, isList }: PackedPart, decision: Decision, cost: number): void {
   const [nowMs, made] = [counts.now(), given(decision)];
-  poll(engine.settle(counts.number, packed, isList, nowMs, made, cost));
+  poll(engine.settle(counts.active, packed, isList, nowMs, made, cost));
 }
 
 function attempt(action: () => number): PromiseSettledResult<number> {

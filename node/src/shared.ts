@@ -219,13 +219,13 @@ export interface SharedLimiter {
 export function shared(policies: string | Policy | readonly Policy[], options: SharedOptions): SharedLimiter {
   const names = ["name", "store", "deadlineMs", "onStoreError", "refusalMemoryMs", "maxIdentities", "maxWaiters"];
   checkOptions(options, ...names, "lockoutMs", "clock");
-  const { store, clock } = options;
+  const { store, clock, maxIdentities } = options;
   checkClock(clock);
   const [open, traits] = readStore(store, clock !== undefined);
   if (clock !== undefined && traits?.store !== "memory") {
     misuse("clock", 'clock cannot be given with store, because a store has its own time; in a test, use the store "memory://"');
   }
-  const counts = adopt(openStore(policies, options, open), { store: "other", source: store, clock, ...traits });
+  const counts = adopt(openStore(policies, options, open), { store: "other", source: store, clock, maxIdentities, ...traits });
   return new StoredLimiter(options.name, counts);
 }
 

@@ -93,8 +93,8 @@ export class StoredLimiter implements SharedLimiter {
   async ready(timeoutMs: number): Promise<void> {
     checkWait(timeoutMs, undefined);
     // Memory is always ready, and a test write at the system's time would expire the keys of another clock.
-    if (this.#counts.traits.clock !== undefined) return;
-    await callAsync(this.#counts, () => poll(engine.ready(this.#counts.number, timeoutMs)));
+    if (this.#counts.clock !== undefined) return;
+    await callAsync(this.#counts, () => poll(engine.ready(this.#counts.active, timeoutMs)));
   }
 
   stats(): Stats {

@@ -46,6 +46,12 @@ pub(crate) fn given() -> Clock {
     })
 }
 
+/// Returns whether a clock comes from [`given`]: only that one follows [`at`] to the end of time.
+pub(crate) fn is_given(clock: &Clock) -> bool {
+    const LAST_MS: u64 = (1 << 52) - 1;
+    at(Some(LAST_MS), || clock.now_ms()) == LAST_MS
+}
+
 /// Runs `run` with the clocks from [`given`] set to `now_ms`, for code that reads the clock itself.
 pub(crate) fn at<T>(now_ms: Option<u64>, run: impl FnOnce() -> T) -> T {
     with_given(|given| given.store(now_ms.unwrap_or(NOT_GIVEN), Relaxed));

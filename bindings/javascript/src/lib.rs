@@ -35,6 +35,7 @@ mod policy;
 mod registry;
 mod slots;
 mod stores;
+mod testing;
 
 pub use engine::{Engine, State};
 pub use failure::{Failure, Result};

@@ -38,6 +38,10 @@ impl<T> Registry<T> {
         }
     }
 
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.items.iter().flatten()
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.items.len() - self.vacant.len()
     }

@@ -1,17 +1,59 @@
-// Helpers for the tests of an application.
-import type { Weak } from "../weak.js";
-import { attached, countsOnly, finalizer, weak } from "../internal.js";
+// The test helpers for middleware. `ratelimit-rs/testing` extends them to all limiters.
+import type { Place, Registered } from "../attached.js";
+import { attached, countsOf, countsOnly, finalizer, misuse, shared, weak } from "../internal.js";
 import type { RequestLimiter } from "./options.js";
 import { warnOnce } from "./warnings.js";
 
-const collected = finalizer<Weak<RequestLimiter>>((gone) => attached.limiters.delete(gone));
+const MAX_DROPPED = 1024;
+
+const collected = finalizer(drop);
 const warn = warnOnce();
 
 /** Records that middleware uses this limiter, for `clearLimits`. */
 export function register(limiter: RequestLimiter): void {
-  const reference = weak(limiter);
+  const reference: Registered = weak(limiter);
+  const { source, maxIdentities } = countsOf(limiter)?.traits ?? {};
+  if (source) reference.place = [String(limiter), limiter.name as string, typeof source === "string" ? source : weak(source), maxIdentities];
   attached.limiters.add(reference);
   collected?.register(limiter, reference);
+}
+
+function storeAt([, , store]: Place): string | { readonly number?: number } | undefined {
+  return typeof store === "string" ? store : store.deref();
+}
+
+/** Forgets a collected limiter, but not its counters in a store: a plan function may call `shared` for each request. */
+function drop(gone: Registered): void {
+  const { place } = gone;
+  const store = attached.limiters.delete(gone) && place && storeAt(place);
+  if (!store || attached.dropped.size > MAX_DROPPED) return;
+  attached.dropped.set(JSON.stringify([place, typeof store === "object" && store.number]), place);
+}
+
+function* inUse(): Generator<{ clear?(): unknown }> {
+  for (const reference of [...attached.limiters]) {
+    const limiter = reference.deref();
+    if (limiter === undefined) drop(reference);
+    else yield limiter;
+  }
+  if (attached.dropped.size > MAX_DROPPED) {
+    warn("not_cleared", "a plan function has returned too many limits for clearLimits. Keep those limiters", "dropped");
+  }
+  for (const [identity, place] of [...attached.dropped]) {
+    attached.dropped.delete(identity);
+    const [policies, name, , maxIdentities] = place;
+    const store = storeAt(place);
+    try {
+      if (store) yield shared(policies, { name, store: store as string, maxIdentities });
+    } catch {
+      // It opened before, so its directory or cluster has gone, and the counters with it.
+    }
+  }
+}
+
+/** The helpers declare no parameter, because test runners pass their own to a hook that has one. */
+function rejectEverything(options: { readonly everything?: unknown } | undefined): void {
+  if (options?.everything) misuse("everything", 'everything needs another import: take this function from "ratelimit-rs/testing"');
 }
 
 /**
@@ -20,6 +62,7 @@ export function register(limiter: RequestLimiter): void {
  * @returns A function that turns it back on.
  */
 export function disableLimits(): () => void {
+  rejectEverything(arguments[0]);
   let isDisabled = true;
   attached.disabled += 1;
   return () => {
@@ -34,9 +77,8 @@ export function disableLimits(): () => void {
  * This also clears their counters in a shared store, which other processes may be using.
  */
 export async function clearLimits(): Promise<void> {
-  for (const reference of [...attached.limiters]) {
-    const limiter = reference.deref();
-    if (limiter === undefined) continue;
+  rejectEverything(arguments[0]);
+  for (const limiter of inUse()) {
     if (limiter.clear === undefined || countsOnly(limiter)) {
       warn("not_cleared", "clearLimits cannot clear a store or a limiter of your own. Remove its counts in your test");
       continue;

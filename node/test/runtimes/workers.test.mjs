@@ -70,6 +70,22 @@ for (const [conditions, files] of [[[], "http ratelimit records stores waiting"]
   });
 }
 
+test("the test helpers work in a worker", async (context) => {
+  const worker = await startWorker(context, `import { Limiter, shared } from "ratelimit-rs";
+    import { clearLimits, disableLimits, useClock } from "ratelimit-rs/testing";
+    const limiters = [new Limiter("1/day"), shared("1/day", { name: "api", store: "memory://" })];
+    const check = async () => (await Promise.all(limiters.map((it) => it.check("ada")))).map((it) => it.allowed && it.atMs);
+    export default { async fetch() {
+      useClock(() => 5);
+      const seen = [await check(), await check()];
+      await clearLimits({ everything: true });
+      seen.push(await check());
+      disableLimits({ everything: true });
+      return Response.json([...seen, await check(), limiters[0].checkMany(["ada"])[0].allowed]);
+    } };`);
+  assert.deepEqual(await worker.json("/"), [[5, 5], [false, false], [5, 5], [5, 5], true]);
+});
+
 test("under the condition ratelimit-memory a middleware limits, and one with a store does not start", async (context) => {
   const conditions = ["ratelimit-memory"];
   const worker = await startWorker(context, `${withMiddleware("{ cost: 5 }")}

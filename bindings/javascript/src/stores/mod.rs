@@ -29,7 +29,7 @@ use wasm_bindgen::prelude::wasm_bindgen;
 pub(crate) struct Stores {
     /// Distinguishes this engine's callbacks from those of other engines in the process.
     number: u64,
-    defaults: Options,
+    pub(crate) defaults: Options,
     exchange: Arc<Exchange>,
 }
 
@@ -151,7 +151,7 @@ impl Engine {
         self.open(policies, &self.options(options)?.backend(&identity, open))
     }
 
-    fn stores(&self) -> Rc<Stores> {
+    pub(crate) fn stores(&self) -> Rc<Stores> {
         let mailbox = self.mailbox();
         let new = || {
             let defaults = Options::new().on_warning(move |text| mailbox.warn(text));

@@ -22,7 +22,7 @@ const WAITING: usize = 1;
 const STORES: usize = 2;
 
 /// The root has all exports that no other part names.
-pub const PARTS: [Part; 8] = [
+pub const PARTS: [Part; 9] = [
     Part { name: "ratelimit", parent: ROOT, methods: "" },
     Part { name: "waiting", parent: ROOT, methods: "" },
     Part {
@@ -39,6 +39,7 @@ pub const PARTS: [Part; 8] = [
         methods: "make_client client header_key make_terms free_terms respond missing_key refunds",
     },
     Part { name: "pause", parent: ROOT, methods: "pause_ms" },
+    Part { name: "testing", parent: STORES, methods: "stand_in clear_memory" },
 ];
 
 /// The constant of `core/src/store_only.rs`. A function that refers to it runs only after a store was opened.

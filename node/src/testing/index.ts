@@ -1,0 +1,54 @@
+// The entry point `ratelimit-rs/testing`.
+import type { Clock } from "../clock.js";
+import { checkClock, checkOptions, wrongType } from "../internal.js";
+import { clearLimits as clearMiddleware, disableLimits as disableMiddleware } from "../web/testing.js";
+import { clearMemory, turnOn } from "./switches.js";
+
+/** The options of `clearLimits` and `disableLimits`. */
+export interface TestOptions {
+  /** Also act on limiters outside middleware, such as those of `checkAll` and `pacedFetch`. Defaults to `false`. */
+  readonly everything?: boolean | undefined;
+}
+
+function isEverything(options: TestOptions): boolean {
+  checkOptions(options, "everything");
+  const { everything = false } = options;
+  return typeof everything === "boolean" ? everything : wrongType("everything", everything, "true or false");
+}
+
+/**
+ * Resets the counters of all middleware, including those in a shared store, which other processes may be using.
+ *
+ * @param options - With `everything`, all other limiters in memory or on `memory://` are reset too.
+ */
+export async function clearLimits(options: TestOptions = {}): Promise<void> {
+  if (isEverything(options)) clearMemory(false);
+  await clearMiddleware();
+}
+
+/**
+ * Turns off all middleware.
+ *
+ * @param options - With `everything`, all other limiters allow every call, without counting it or reaching their store.
+ * @returns A function that turns them back on.
+ */
+export function disableLimits(options: TestOptions = {}): () => void {
+  const enableLimiters = isEverything(options) ? turnOn({}) : undefined;
+  const enableMiddleware = disableMiddleware();
+  return () => {
+    enableLimiters?.();
+    enableMiddleware();
+  };
+}
+
+/**
+ * Sets the clock of all limiters in memory or on `memory://` that have no `clock`, including existing ones. Setting and
+ * removing it resets their counters.
+ *
+ * @param clock - A `ManualClock`, or a function that returns milliseconds. Defaults to `Date`, which fake timers control.
+ * @returns A function that removes the clock.
+ */
+export function useClock(clock: Clock = () => Date.now()): () => void {
+  checkClock(clock);
+  return turnOn({ clock });
+}
