@@ -8098,102 +8098,115 @@ static const struct vector_policy vector_15_074_policies[] = {
 };
 static const struct vector_policy vector_15_075_policies[] = {
   {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(1000), UINT64_C(0)},
+  {VECTOR_FIXED_WINDOW, UINT64_C(500), UINT64_C(86400000), UINT64_C(0)}
+};
+static const struct vector_policy vector_15_076_policies[] = {
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(1000), UINT64_C(0)},
+  {VECTOR_FIXED_WINDOW, UINT64_C(500), UINT64_C(86400000), UINT64_C(0)}
+};
+static const struct vector_policy vector_15_077_policies[] = {
+  {VECTOR_SLIDING_WINDOW, UINT64_C(1), UINT64_C(1000), UINT64_C(0)},
+  {VECTOR_FIXED_WINDOW, UINT64_C(2), UINT64_C(3600000), UINT64_C(0)},
+  {VECTOR_FIXED_WINDOW, UINT64_C(3), UINT64_C(86400000), UINT64_C(0)}
+};
+static const struct vector_policy vector_15_078_policies[] = {
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(1000), UINT64_C(0)},
   {VECTOR_SLIDING_WINDOW, UINT64_C(2), UINT64_C(60000), UINT64_C(0)},
   {VECTOR_TOKEN_BUCKET, UINT64_C(3), UINT64_C(3600000), UINT64_C(3)},
   {VECTOR_TOKEN_BUCKET, UINT64_C(4), UINT64_C(86400000), UINT64_C(5)}
 };
-static const struct vector_policy vector_15_076_policies[] = {
+static const struct vector_policy vector_15_079_policies[] = {
   {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(1000), UINT64_C(0)},
   {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(1000), UINT64_C(0)}
 };
-static const struct vector_policy vector_15_077_policies[] = {
+static const struct vector_policy vector_15_080_policies[] = {
   {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(1000), UINT64_C(0)}
 };
-static const struct vector_policy vector_15_078_policies[] = {
+static const struct vector_policy vector_15_081_policies[] = {
   {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(1500), UINT64_C(0)}
 };
-static const struct vector_policy vector_15_079_policies[] = {
+static const struct vector_policy vector_15_082_policies[] = {
   {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(60000), UINT64_C(0)}
 };
-static const struct vector_policy vector_15_080_policies[] = {
+static const struct vector_policy vector_15_083_policies[] = {
   {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(90000), UINT64_C(0)}
 };
-static const struct vector_policy vector_15_081_policies[] = {
+static const struct vector_policy vector_15_084_policies[] = {
   {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(120000), UINT64_C(0)}
 };
-static const struct vector_policy vector_15_082_policies[] = {
+static const struct vector_policy vector_15_085_policies[] = {
   {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(3600000), UINT64_C(0)}
 };
-static const struct vector_policy vector_15_083_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(5400000), UINT64_C(0)}
-};
-static const struct vector_policy vector_15_084_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(86400000), UINT64_C(0)}
-};
-static const struct vector_policy vector_15_085_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(129600000), UINT64_C(0)}
-};
 static const struct vector_policy vector_15_086_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(172800000), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(5400000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_087_policies[] = {
   {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(86400000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_088_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(86400001), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(129600000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_089_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(31622400000), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(172800000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_090_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(31536000000), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(86400000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_091_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(604800000), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(86400001), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_092_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(250), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(31622400000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_093_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(0), UINT64_C(1000), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(31536000000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_094_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(0), UINT64_C(1000), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(604800000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_095_policies[] = {
-  {VECTOR_SLIDING_WINDOW, UINT64_C(0), UINT64_C(1000), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(250), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_096_policies[] = {
-  {VECTOR_TOKEN_BUCKET, UINT64_C(0), UINT64_C(1000), UINT64_C(1)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(0), UINT64_C(1000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_097_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(4294967295), UINT64_C(31622400000), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(0), UINT64_C(1000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_098_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(4294967295), UINT64_C(31622400000), UINT64_C(0)}
+  {VECTOR_SLIDING_WINDOW, UINT64_C(0), UINT64_C(1000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_099_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(4294967295), UINT64_C(31622400000), UINT64_C(0)}
+  {VECTOR_TOKEN_BUCKET, UINT64_C(0), UINT64_C(1000), UINT64_C(1)}
 };
 static const struct vector_policy vector_15_100_policies[] = {
-  {VECTOR_TOKEN_BUCKET, UINT64_C(4294967295), UINT64_C(1), UINT64_C(4294967295)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(4294967295), UINT64_C(31622400000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_101_policies[] = {
-  {VECTOR_TOKEN_BUCKET, UINT64_C(2147483648), UINT64_C(2097152), UINT64_C(1)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(4294967295), UINT64_C(31622400000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_102_policies[] = {
-  {VECTOR_SLIDING_WINDOW, UINT64_C(100000), UINT64_C(31622400000), UINT64_C(0)}
+  {VECTOR_FIXED_WINDOW, UINT64_C(4294967295), UINT64_C(31622400000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_103_policies[] = {
-  {VECTOR_SLIDING_WINDOW, UINT64_C(4294967295), UINT64_C(100000), UINT64_C(0)}
+  {VECTOR_TOKEN_BUCKET, UINT64_C(4294967295), UINT64_C(1), UINT64_C(4294967295)}
 };
 static const struct vector_policy vector_15_104_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(5), UINT64_C(1000), UINT64_C(0)}
+  {VECTOR_TOKEN_BUCKET, UINT64_C(2147483648), UINT64_C(2097152), UINT64_C(1)}
 };
 static const struct vector_policy vector_15_105_policies[] = {
-  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(5000), UINT64_C(0)}
+  {VECTOR_SLIDING_WINDOW, UINT64_C(100000), UINT64_C(31622400000), UINT64_C(0)}
 };
 static const struct vector_policy vector_15_106_policies[] = {
+  {VECTOR_SLIDING_WINDOW, UINT64_C(4294967295), UINT64_C(100000), UINT64_C(0)}
+};
+static const struct vector_policy vector_15_107_policies[] = {
+  {VECTOR_FIXED_WINDOW, UINT64_C(5), UINT64_C(1000), UINT64_C(0)}
+};
+static const struct vector_policy vector_15_108_policies[] = {
+  {VECTOR_FIXED_WINDOW, UINT64_C(1), UINT64_C(5000), UINT64_C(0)}
+};
+static const struct vector_policy vector_15_109_policies[] = {
   {VECTOR_TOKEN_BUCKET, UINT64_C(5), UINT64_C(1000), UINT64_C(5)}
 };
 static const struct vector_policy vector_17_000_policies[] = {
@@ -10886,7 +10899,7 @@ static const struct vector_config vector_configs[VECTOR_CONFIG_COUNT] = {
   {"17-public-faults", "refill-period-of-0", "Invalid settings are refused at construction.", vector_17_037_policies, 1, 0, UINT64_C(0), VECTOR_ERROR(1, "out_of_range", "refill_period_ms", 0)},
   {"17-public-faults", "limit-of-2-to-32", "Invalid settings are refused at construction.", vector_17_038_policies, 1, 0, UINT64_C(0), VECTOR_ERROR(1, "out_of_range", "limit", 0)}
 };
-#define VECTOR_TEXT_COUNT 292
+#define VECTOR_TEXT_COUNT 304
 static const struct vector_text vector_texts[VECTOR_TEXT_COUNT] = {
   {"15-policy-text-accepted", "fixed-1", "Without a word a policy is a fixed window.", VECTOR_BYTES("100/minute", 10), vector_15_000_policies, 1, "fixed 100/minute", VECTOR_NO_ERROR},
   {"15-policy-text-accepted", "fixed-2", "Without a word a policy is a fixed window.", VECTOR_BYTES("fixed 100/minute", 16), vector_15_001_policies, 1, "fixed 100/minute", VECTOR_NO_ERROR},
@@ -10963,38 +10976,41 @@ static const struct vector_text vector_texts[VECTOR_TEXT_COUNT] = {
   {"15-policy-text-accepted", "stack-2", "Parts are split by semicolons, and a word holds for its own part only.", VECTOR_BYTES("1/s;5/m", 7), vector_15_072_policies, 2, "fixed 1/second; fixed 5/minute", VECTOR_NO_ERROR},
   {"15-policy-text-accepted", "stack-3", "Parts are split by semicolons, and a word holds for its own part only.", VECTOR_BYTES(" 1/s ;\0115/m ", 11), vector_15_073_policies, 2, "fixed 1/second; fixed 5/minute", VECTOR_NO_ERROR},
   {"15-policy-text-accepted", "word-of-one-part", "Parts are split by semicolons, and a word holds for its own part only.", VECTOR_BYTES("sliding 5/s; 100/d", 18), vector_15_074_policies, 2, "sliding 5/second; fixed 100/day", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "four-parts", "Four parts are the most.", VECTOR_BYTES("1/s; sliding 2/m; bucket 3/h; bucket 4 + 5/d", 44), vector_15_075_policies, 4, "fixed 1/second; sliding 2/minute; bucket 3 + 3/hour; bucket 4 + 5/day", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "equal-parts", "Equal parts stay as they are.", VECTOR_BYTES("1/s; 1/s", 8), vector_15_076_policies, 2, "fixed 1/second; fixed 1/second", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-1000ms", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/1000ms", 8), vector_15_077_policies, 1, "fixed 1/second", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-1500ms", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/1500ms", 8), vector_15_078_policies, 1, "fixed 1/1500ms", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-60s", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/60s", 5), vector_15_079_policies, 1, "fixed 1/minute", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-90s", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/90s", 5), vector_15_080_policies, 1, "fixed 1/90s", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-120s", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/120s", 6), vector_15_081_policies, 1, "fixed 1/2m", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-60m", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/60m", 5), vector_15_082_policies, 1, "fixed 1/hour", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-90m", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/90m", 5), vector_15_083_policies, 1, "fixed 1/90m", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-24h", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/24h", 5), vector_15_084_policies, 1, "fixed 1/day", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-36h", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/36h", 5), vector_15_085_policies, 1, "fixed 1/36h", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-48h", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/48h", 5), vector_15_086_policies, 1, "fixed 1/2d", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-86400000ms", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/86400000ms", 12), vector_15_087_policies, 1, "fixed 1/day", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-86400001ms", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/86400001ms", 12), vector_15_088_policies, 1, "fixed 1/86400001ms", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-366d", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/366d", 6), vector_15_089_policies, 1, "fixed 1/366d", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-365d", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/365d", 6), vector_15_090_policies, 1, "fixed 1/365d", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-7d", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/7d", 4), vector_15_091_policies, 1, "fixed 1/7d", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "canonical-250ms", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/250ms", 7), vector_15_092_policies, 1, "fixed 1/250ms", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "zero-1", "A limit or capacity of 0 may be written; it admits nothing.", VECTOR_BYTES("0/s", 3), vector_15_093_policies, 1, "fixed 0/second", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "zero-2", "A limit or capacity of 0 may be written; it admits nothing.", VECTOR_BYTES("000/s", 5), vector_15_094_policies, 1, "fixed 0/second", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "zero-sliding", "A limit or capacity of 0 may be written; it admits nothing.", VECTOR_BYTES("sliding 0/s", 11), vector_15_095_policies, 1, "sliding 0/second", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "zero-capacity", "A limit or capacity of 0 may be written; it admits nothing.", VECTOR_BYTES("bucket 0 + 1/s", 14), vector_15_096_policies, 1, "bucket 0 + 1/second", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "largest-limit-1", "The ends of the ranges can be written.", VECTOR_BYTES("4294967295/366d", 15), vector_15_097_policies, 1, "fixed 4294967295/366d", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "largest-limit-2", "The ends of the ranges can be written.", VECTOR_BYTES("4294967295/31622400000ms", 24), vector_15_098_policies, 1, "fixed 4294967295/366d", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "largest-limit-3", "The ends of the ranges can be written.", VECTOR_BYTES("4294967295/527040m", 18), vector_15_099_policies, 1, "fixed 4294967295/366d", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "largest-refill", "The ends of the ranges can be written.", VECTOR_BYTES("bucket 4294967295/ms", 20), vector_15_100_policies, 1, "bucket 4294967295 + 4294967295/millisecond", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "largest-product", "The ends of the ranges can be written.", VECTOR_BYTES("bucket 2147483648 + 1/2097152ms", 31), vector_15_101_policies, 1, "bucket 2147483648 + 1/2097152ms", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "longest-log", "The ends of the ranges can be written.", VECTOR_BYTES("sliding 100000/366d", 19), vector_15_102_policies, 1, "sliding 100000/366d", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "longest-log-by-window", "The ends of the ranges can be written.", VECTOR_BYTES("sliding 4294967295/100s", 23), vector_15_103_policies, 1, "sliding 4294967295/100s", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "five-per-second", "\0425/s\042 is five in a second, not one in five seconds.", VECTOR_BYTES("5/s", 3), vector_15_104_policies, 1, "fixed 5/second", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "one-per-five-seconds", "\0425/s\042 is five in a second, not one in five seconds.", VECTOR_BYTES("1/5s", 4), vector_15_105_policies, 1, "fixed 1/5s", VECTOR_NO_ERROR},
-  {"15-policy-text-accepted", "bucket-five-per-second", "\0425/s\042 is five in a second, not one in five seconds.", VECTOR_BYTES("bucket 5/s", 10), vector_15_106_policies, 1, "bucket 5 + 5/second", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "comma-1", "A comma separates parts too. The canonical text has semicolons.", VECTOR_BYTES("1/second,500/day", 16), vector_15_075_policies, 2, "fixed 1/second; fixed 500/day", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "comma-2", "A comma separates parts too. The canonical text has semicolons.", VECTOR_BYTES("1 per second , 500 per day", 26), vector_15_076_policies, 2, "fixed 1/second; fixed 500/day", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "both-separators", "A comma separates parts too. The canonical text has semicolons.", VECTOR_BYTES("sliding 1/s, 2/h; 3/d", 21), vector_15_077_policies, 3, "sliding 1/second; fixed 2/hour; fixed 3/day", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "four-parts", "Four parts are the most.", VECTOR_BYTES("1/s; sliding 2/m; bucket 3/h; bucket 4 + 5/d", 44), vector_15_078_policies, 4, "fixed 1/second; sliding 2/minute; bucket 3 + 3/hour; bucket 4 + 5/day", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "equal-parts", "Equal parts stay as they are.", VECTOR_BYTES("1/s; 1/s", 8), vector_15_079_policies, 2, "fixed 1/second; fixed 1/second", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-1000ms", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/1000ms", 8), vector_15_080_policies, 1, "fixed 1/second", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-1500ms", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/1500ms", 8), vector_15_081_policies, 1, "fixed 1/1500ms", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-60s", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/60s", 5), vector_15_082_policies, 1, "fixed 1/minute", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-90s", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/90s", 5), vector_15_083_policies, 1, "fixed 1/90s", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-120s", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/120s", 6), vector_15_084_policies, 1, "fixed 1/2m", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-60m", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/60m", 5), vector_15_085_policies, 1, "fixed 1/hour", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-90m", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/90m", 5), vector_15_086_policies, 1, "fixed 1/90m", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-24h", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/24h", 5), vector_15_087_policies, 1, "fixed 1/day", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-36h", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/36h", 5), vector_15_088_policies, 1, "fixed 1/36h", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-48h", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/48h", 5), vector_15_089_policies, 1, "fixed 1/2d", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-86400000ms", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/86400000ms", 12), vector_15_090_policies, 1, "fixed 1/day", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-86400001ms", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/86400001ms", 12), vector_15_091_policies, 1, "fixed 1/86400001ms", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-366d", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/366d", 6), vector_15_092_policies, 1, "fixed 1/366d", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-365d", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/365d", 6), vector_15_093_policies, 1, "fixed 1/365d", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-7d", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/7d", 4), vector_15_094_policies, 1, "fixed 1/7d", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "canonical-250ms", "The canonical text uses the longest unit that divides the length.", VECTOR_BYTES("1/250ms", 7), vector_15_095_policies, 1, "fixed 1/250ms", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "zero-1", "A limit or capacity of 0 may be written; it admits nothing.", VECTOR_BYTES("0/s", 3), vector_15_096_policies, 1, "fixed 0/second", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "zero-2", "A limit or capacity of 0 may be written; it admits nothing.", VECTOR_BYTES("000/s", 5), vector_15_097_policies, 1, "fixed 0/second", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "zero-sliding", "A limit or capacity of 0 may be written; it admits nothing.", VECTOR_BYTES("sliding 0/s", 11), vector_15_098_policies, 1, "sliding 0/second", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "zero-capacity", "A limit or capacity of 0 may be written; it admits nothing.", VECTOR_BYTES("bucket 0 + 1/s", 14), vector_15_099_policies, 1, "bucket 0 + 1/second", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "largest-limit-1", "The ends of the ranges can be written.", VECTOR_BYTES("4294967295/366d", 15), vector_15_100_policies, 1, "fixed 4294967295/366d", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "largest-limit-2", "The ends of the ranges can be written.", VECTOR_BYTES("4294967295/31622400000ms", 24), vector_15_101_policies, 1, "fixed 4294967295/366d", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "largest-limit-3", "The ends of the ranges can be written.", VECTOR_BYTES("4294967295/527040m", 18), vector_15_102_policies, 1, "fixed 4294967295/366d", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "largest-refill", "The ends of the ranges can be written.", VECTOR_BYTES("bucket 4294967295/ms", 20), vector_15_103_policies, 1, "bucket 4294967295 + 4294967295/millisecond", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "largest-product", "The ends of the ranges can be written.", VECTOR_BYTES("bucket 2147483648 + 1/2097152ms", 31), vector_15_104_policies, 1, "bucket 2147483648 + 1/2097152ms", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "longest-log", "The ends of the ranges can be written.", VECTOR_BYTES("sliding 100000/366d", 19), vector_15_105_policies, 1, "sliding 100000/366d", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "longest-log-by-window", "The ends of the ranges can be written.", VECTOR_BYTES("sliding 4294967295/100s", 23), vector_15_106_policies, 1, "sliding 4294967295/100s", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "five-per-second", "\0425/s\042 is five in a second, not one in five seconds.", VECTOR_BYTES("5/s", 3), vector_15_107_policies, 1, "fixed 5/second", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "one-per-five-seconds", "\0425/s\042 is five in a second, not one in five seconds.", VECTOR_BYTES("1/5s", 4), vector_15_108_policies, 1, "fixed 1/5s", VECTOR_NO_ERROR},
+  {"15-policy-text-accepted", "bucket-five-per-second", "\0425/s\042 is five in a second, not one in five seconds.", VECTOR_BYTES("bucket 5/s", 10), vector_15_109_policies, 1, "bucket 5 + 5/second", VECTOR_NO_ERROR},
   {"16-policy-text-refused", "ends-too-early-1", "A text that ends too early is wrong at its end.", VECTOR_BYTES("", 0), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 0)},
   {"16-policy-text-refused", "ends-too-early-2", "A text that ends too early is wrong at its end.", VECTOR_BYTES("  ", 2), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 2)},
   {"16-policy-text-refused", "ends-too-early-3", "A text that ends too early is wrong at its end.", VECTOR_BYTES("\011", 1), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 1)},
@@ -11020,16 +11036,25 @@ static const struct vector_text vector_texts[VECTOR_TEXT_COUNT] = {
   {"16-policy-text-refused", "empty-part-6", "A part may not be empty; the error is at the semicolon that came too soon, or at the end.", VECTOR_BYTES("5/s;;5/m", 8), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
   {"16-policy-text-refused", "empty-part-7", "A part may not be empty; the error is at the semicolon that came too soon, or at the end.", VECTOR_BYTES("5/s; ;5/m", 9), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 5)},
   {"16-policy-text-refused", "empty-part-8", "A part may not be empty; the error is at the semicolon that came too soon, or at the end.", VECTOR_BYTES("5/s;5/m;", 8), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 8)},
-  {"16-policy-text-refused", "something-follows-1", "Nothing may follow a part but a semicolon.", VECTOR_BYTES("5/s 5", 5), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
-  {"16-policy-text-refused", "something-follows-2", "Nothing may follow a part but a semicolon.", VECTOR_BYTES("5/s x", 5), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
-  {"16-policy-text-refused", "something-follows-3", "Nothing may follow a part but a semicolon.", VECTOR_BYTES("5/s/s", 5), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
-  {"16-policy-text-refused", "something-follows-4", "Nothing may follow a part but a semicolon.", VECTOR_BYTES("5/s+1", 5), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
-  {"16-policy-text-refused", "something-follows-5", "Nothing may follow a part but a semicolon.", VECTOR_BYTES("5/s,5/m", 7), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
-  {"16-policy-text-refused", "something-follows-6", "Nothing may follow a part but a semicolon.", VECTOR_BYTES("5/s and 5/m", 11), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
-  {"16-policy-text-refused", "something-follows-7", "Nothing may follow a part but a semicolon.", VECTOR_BYTES("5/s 5/m", 7), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
-  {"16-policy-text-refused", "something-follows-8", "Nothing may follow a part but a semicolon.", VECTOR_BYTES("5/s.", 4), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
-  {"16-policy-text-refused", "something-follows-9", "Nothing may follow a part but a semicolon.", VECTOR_BYTES("5/s\0125/m", 7), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
-  {"16-policy-text-refused", "something-follows-10", "Nothing may follow a part but a semicolon.", VECTOR_BYTES("5/s\000", 4), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
+  {"16-policy-text-refused", "comma-1", "A comma stands only between two parts, never in a number.", VECTOR_BYTES("1,000/day", 9), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 1)},
+  {"16-policy-text-refused", "comma-2", "A comma stands only between two parts, never in a number.", VECTOR_BYTES("5/second,1,000/day", 18), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 10)},
+  {"16-policy-text-refused", "comma-3", "A comma stands only between two parts, never in a number.", VECTOR_BYTES("1,000/day,5/second", 18), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 1)},
+  {"16-policy-text-refused", "comma-4", "A comma stands only between two parts, never in a number.", VECTOR_BYTES("5/1,000s", 8), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
+  {"16-policy-text-refused", "comma-5", "A comma stands only between two parts, never in a number.", VECTOR_BYTES("bucket 5 + 1,000/day", 20), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 12)},
+  {"16-policy-text-refused", "comma-6", "A comma stands only between two parts, never in a number.", VECTOR_BYTES(",5/s", 4), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 0)},
+  {"16-policy-text-refused", "comma-7", "A comma stands only between two parts, never in a number.", VECTOR_BYTES("5/s,", 4), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
+  {"16-policy-text-refused", "comma-8", "A comma stands only between two parts, never in a number.", VECTOR_BYTES("5/s,,5/m", 8), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
+  {"16-policy-text-refused", "comma-9", "A comma stands only between two parts, never in a number.", VECTOR_BYTES("5/s;,5/m", 8), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
+  {"16-policy-text-refused", "something-follows-1", "Nothing may follow a part but a semicolon or a comma.", VECTOR_BYTES("5/s 5", 5), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
+  {"16-policy-text-refused", "something-follows-2", "Nothing may follow a part but a semicolon or a comma.", VECTOR_BYTES("5/s x", 5), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
+  {"16-policy-text-refused", "something-follows-3", "Nothing may follow a part but a semicolon or a comma.", VECTOR_BYTES("5/s/s", 5), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
+  {"16-policy-text-refused", "something-follows-4", "Nothing may follow a part but a semicolon or a comma.", VECTOR_BYTES("5/s+1", 5), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
+  {"16-policy-text-refused", "something-follows-5", "Nothing may follow a part but a semicolon or a comma.", VECTOR_BYTES("5/s&5/m", 7), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
+  {"16-policy-text-refused", "something-follows-6", "Nothing may follow a part but a semicolon or a comma.", VECTOR_BYTES("5/s and 5/m", 11), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
+  {"16-policy-text-refused", "something-follows-7", "Nothing may follow a part but a semicolon or a comma.", VECTOR_BYTES("5/s 5/m", 7), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
+  {"16-policy-text-refused", "something-follows-8", "Nothing may follow a part but a semicolon or a comma.", VECTOR_BYTES("5/s.", 4), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
+  {"16-policy-text-refused", "something-follows-9", "Nothing may follow a part but a semicolon or a comma.", VECTOR_BYTES("5/s\0125/m", 7), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 4)},
+  {"16-policy-text-refused", "something-follows-10", "Nothing may follow a part but a semicolon or a comma.", VECTOR_BYTES("5/s\000", 4), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 3)},
   {"16-policy-text-refused", "wrong-beginning-1", "Only a number can begin a rate, and only fixed, sliding and bucket can go before it.", VECTOR_BYTES("x", 1), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 0)},
   {"16-policy-text-refused", "wrong-beginning-2", "Only a number can begin a rate, and only fixed, sliding and bucket can go before it.", VECTOR_BYTES("/s", 2), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 0)},
   {"16-policy-text-refused", "wrong-beginning-3", "Only a number can begin a rate, and only fixed, sliding and bucket can go before it.", VECTOR_BYTES("per second", 10), NULL, 0, "", VECTOR_ERROR(6, "policy_syntax", "policies", 0)},

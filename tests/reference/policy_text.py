@@ -1,16 +1,16 @@
 """Reads and writes policies as text, such as "100/minute; bucket 10 + 1/s".
 
-    text = part *( ";" part )                                 1 to 4 parts, none empty
+    text = part *( ( ";" | "," ) part )                       1 to 4 parts, none empty
     part = [ "fixed" | "sliding" ] rate | "bucket" rate | "bucket" number "+" rate
          | "sliding" rate "by" unit                           a second or more; the window is 2 or more whole steps
          | [ "fixed" ] number ( "/" | "per" ) [ "1" ] period [ "in" offset ]
     rate = number ( "/" | "per" ) [ number ] unit             the second number counts units, 1 if left out
     period = "day" | "week" [ "from" weekday ] | "month" [ "from" "day" number ] | "year"
-    offset = "UTC" [ ( "+" | "-" ) H[H] [ ":" MM ] ]          one token, up to the next blank or ";"
+    offset = "UTC" [ ( "+" | "-" ) H[H] [ ":" MM ] ]          one token, up to the next blank, ";" or ","
 
 After "sliding" or "bucket", a week is a unit of 7 days.
 
-A token is a run of ASCII digits, a run of ASCII letters in any case, or one of / + ; and spaces, tabs and
+A token is a run of ASCII digits, a run of ASCII letters in any case, or one of / + ; , and spaces, tabs and
 line breaks may stand around tokens. The grammar of the whole text is checked first, then the number of
 parts, then the values. Offsets count bytes of UTF-8.
 """
@@ -24,7 +24,7 @@ from refusal import POLICY_COUNT, POLICY_SYNTAX, Refused
 DIGITS = b"0123456789"
 LETTERS = b"abcdefghijklmnopqrstuvwxyz"
 BLANKS = b" \t\r\n"
-SIGNS = b"/+;"
+SIGNS = b"/+;,"
 
 UNITS = [
     (("d", "day", "days"), 24 * 60 * 60 * 1000),
@@ -40,7 +40,7 @@ PERIODS = {
     **{word: "day" for word, length in UNIT_MS.items() if length == DAY_MS},
     **{unit + plural: unit for unit in ("week", "month", "year") for plural in ("", "s")},
 }
-OFFSET = re.compile(rb"utc(?:([+-])(\d\d?)(?::([0-5]\d))?)?(?=[ \t\r\n;]|\Z)")
+OFFSET = re.compile(rb"utc(?:([+-])(\d\d?)(?::([0-5]\d))?)?(?=[ \t\r\n;,]|\Z)")
 ALGORITHM_WORDS = {"fixed": "fixed_window", "sliding": "sliding_window", "bucket": "token_bucket"}
 WORDS = {algorithm: word for word, algorithm in ALGORITHM_WORDS.items()}
 
@@ -194,7 +194,7 @@ def parse(text):
     """Returns the policies that a text names, in order."""
     reader = Reader(text)
     parts = [Part(reader)]
-    while reader.is_at(";"):
+    while reader.is_at(";", ","):
         reader.step()
         parts.append(Part(reader))
     if reader.kind != "end":

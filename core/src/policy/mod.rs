@@ -110,7 +110,7 @@ impl Policy {
         Policy::SlidingWindow { limit, window }
     }
 
-    /// Parses a policy string: 1 to 4 policies separated by `;`.
+    /// Parses a policy string: 1 to 4 policies separated by `;` or `,`.
     ///
     /// Each policy is `[fixed | sliding | bucket] LIMIT / [N] UNIT` or `bucket CAPACITY + REFILL / [N] UNIT`. The
     /// default algorithm is `fixed`, and `per` can replace `/`. Units are ms, s, m or min, h and d, or their full

@@ -37,7 +37,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Policy>, Error> {
     let mut parts = Vec::new();
     loop {
         parts.push(Part::read(&mut tokens)?);
-        if !tokens.take(Token::Symbol(b';')) {
+        if !tokens.take(Token::Symbol(b';')) && !tokens.take(Token::Symbol(b',')) {
             break;
         }
     }
@@ -249,7 +249,7 @@ impl<'a> Tokens<'a> {
                 self.end += run(self.start, u8::is_ascii_alphabetic);
                 Token::Word(self.text.get(self.start..self.end).unwrap_or_default())
             }
-            Some(&byte @ (b'/' | b'+' | b';')) => {
+            Some(&byte @ (b'/' | b'+' | b';' | b',')) => {
                 self.end += 1;
                 Token::Symbol(byte)
             }
@@ -359,7 +359,7 @@ mod tests {
                 "policies: expected ';' or the end; give an address or a user as the key, not in the limit \
                 (at offset 4)",
             ),
-            ("5/m, 9/h", "policies: expected ';' between limits, such as 5/minute; 100/hour (at offset 3)"),
+            ("5/m& 9/h", "policies: expected ';' between limits, such as 5/minute; 100/hour (at offset 3)"),
             ("5/m\n9/h", "policies: expected ';' between limits, such as 5/minute; 100/hour (at offset 4)"),
             ("5/m!", "policies: expected ';' or the end (at offset 3)"),
             ("5/0s", "the window is 0 ms, must be from 1 ms to 366 days (at offset 2)"),

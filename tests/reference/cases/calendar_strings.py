@@ -50,7 +50,7 @@ def calendars() -> Iterator[PolicyString]:
     yield from each("seven-days", why, "fixed 5/7d", "5/7d")
     canonical = "fixed 100/minute; fixed 500/day in UTC-03:30; fixed 10000/month; sliding 9/hour by minute"
     text = "100/minute;500/day in UTC-3:30;10000/month;sliding 9/h by minute"
-    yield from each("stack", "Calendars and steps can be parts of a stack.", canonical, text)
+    yield from each("stack", "Calendars and steps can be parts of a stack.", canonical, text, text.replace(";", ","))
 
 
 def steps() -> Iterator[PolicyString]:
@@ -72,7 +72,7 @@ def wrong_calendars() -> Iterator[PolicyString]:
     why, advice = "Zone names are not supported: their rules change.", "write an offset such as UTC+01:00"
     zones = ("Europe/Berlin", "CET", "GMT+1", "Z", "+01:00", "Etc/UTC", "")
     yield from syntax("zone-name", why, advice, *(f"5/day in ^{zone}" for zone in zones), "5/month in^; 5/s")
-    why = "An offset runs to the next blank or semicolon, and any error in it is at its start."
+    why = "An offset runs to the next blank or separator, and any error in it is at its start."
     wrong = ("+14:15", "-12:15", "+15", "+5:20", "+5:60", "+5:3", "+0530", "+005", "+5.5", "+", "+5:", "5", "+ 5", "x")
     advice = "UTC-12:00 to UTC+14:00 in quarter hours"
     yield from syntax("offset", why, advice, *(f"5/day in ^UTC{offset}" for offset in wrong))

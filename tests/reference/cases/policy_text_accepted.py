@@ -63,6 +63,9 @@ def cases():
     why = "Parts are split by semicolons, and a word holds for its own part only."
     yield from each("stack", why, "fixed 1/second; fixed 5/minute", "1/second; 5/minute", "1/s;5/m", " 1/s ;\t5/m ")
     yield from each("word-of-one-part", why, "sliding 5/second; fixed 100/day", "sliding 5/s; 100/d")
+    why = "A comma separates parts too. The canonical text has semicolons."
+    yield from each("comma", why, "fixed 1/second; fixed 500/day", "1/second,500/day", "1 per second , 500 per day")
+    yield from each("both-separators", why, "sliding 1/second; fixed 2/hour; fixed 3/day", "sliding 1/s, 2/h; 3/d")
     why = "Four parts are the most."
     canonical = "fixed 1/second; sliding 2/minute; bucket 3 + 3/hour; bucket 4 + 5/day"
     yield from each("four-parts", why, canonical, "1/s; sliding 2/m; bucket 3/h; bucket 4 + 5/d")

@@ -49,7 +49,21 @@ def cases():
         ("5/s; ;5/m", 5),
         ("5/s;5/m;", 8),
     )
-    why = "Nothing may follow a part but a semicolon."
+    why = "A comma stands only between two parts, never in a number."
+    yield from syntax(
+        "comma",
+        why,
+        ("1,000/day", 1),
+        ("5/second,1,000/day", 10),
+        ("1,000/day,5/second", 1),
+        ("5/1,000s", 3),
+        ("bucket 5 + 1,000/day", 12),
+        (",5/s", 0),
+        ("5/s,", 4),
+        ("5/s,,5/m", 4),
+        ("5/s;,5/m", 4),
+    )
+    why = "Nothing may follow a part but a semicolon or a comma."
     yield from syntax(
         "something-follows",
         why,
@@ -57,7 +71,7 @@ def cases():
         ("5/s x", 4),
         ("5/s/s", 3),
         ("5/s+1", 3),
-        ("5/s,5/m", 3),
+        ("5/s&5/m", 3),
         ("5/s and 5/m", 4),
         ("5/s 5/m", 4),
         ("5/s.", 3),

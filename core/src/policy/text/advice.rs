@@ -74,7 +74,7 @@ pub(super) fn end(rest: &str) -> &'static str {
         "';' or the end; 'in' goes once after a fixed window's day, week, month or year"
     } else if starts_with_word(rest, "by") {
         "';' or the end; 'by' goes once after a sliding window, such as sliding 1000/day by minute"
-    } else if rest.starts_with([',', '&', '|'])
+    } else if rest.starts_with(['&', '|'])
         || starts_with_word(rest, "and")
         || rest.starts_with(|first: char| first.is_ascii_digit())
     {

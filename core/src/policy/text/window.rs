@@ -33,10 +33,10 @@ pub(super) fn read_calendar(tokens: &mut Tokens<'_>, mut period: Period) -> Resu
     Ok(Window::calendar(period, if tokens.take_word("in") { read_offset(tokens)? } else { 0 }))
 }
 
-/// Reads a UTC offset in minutes. It runs to the next blank or `;`.
+/// Reads a UTC offset in minutes. It runs to the next blank, `;` or `,`.
 fn read_offset(tokens: &mut Tokens<'_>) -> Result<i16, Error> {
     let rest = tokens.rest().as_bytes();
-    let length = rest.iter().take_while(|byte| !matches!(byte, b' ' | b'\t' | b'\r' | b'\n' | b';')).count();
+    let length = rest.iter().take_while(|byte| !matches!(byte, b' ' | b'\t' | b'\r' | b'\n' | b';' | b',')).count();
     let Some((_, signed)) = rest[..length].split_at_checked(3).filter(|(name, _)| name.eq_ignore_ascii_case(b"utc"))
     else {
         return Err(tokens.expected("UTC; zone names are not supported, so write an offset such as UTC+01:00"));
