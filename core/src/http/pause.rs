@@ -19,10 +19,12 @@ const BLANKS: &[u8] = b" \t";
 /// 1. Status 403, 429, 503 or 529 with `retry-after-ms`, or with `Retry-After` in seconds or as a date: that long.
 /// 2. A response from a cache (`Age` above 0) that is not a 429: no pause.
 /// 3. An exhausted token bucket of OpenAI, Groq or Anthropic: a tenth of its reset, between 1 and 6 seconds, or the time
-///    for one permit if that is longer. It is at most the reset, except that a 429 pauses for at least a second.
+///    for one permit if that is longer. It is at most the reset.
 /// 4. An exhausted window in `RateLimit`, `RateLimit-*`, `X-RateLimit-*` or `X-Rate-Limit-*`: its reset. Unless the
-///    status is 429, a reset of up to one second is ignored.
+///    status is 403 or 429, a reset of up to one second is ignored.
 /// 5. Status 429: one second.
+///
+/// Under rules 3 and 4, a 403 or 429 pauses for at least a second.
 ///
 /// ```
 /// use ratelimit_core::http::{DEFAULT_MAX_PAUSE_MS, pause_ms};
@@ -88,7 +90,8 @@ impl Response<'_> {
         }
         let full_ms = self.reset_ms(self.values(bucket.reset).next()?)?;
         let tenth_ms = full_ms.div_ceil(10).clamp(SECOND_MS, 6 * SECOND_MS);
-        Some(tenth_ms.max(full_ms.div_ceil(limit)).min(full_ms))
+        let ms = tenth_ms.max(full_ms.div_ceil(limit)).min(full_ms);
+        Some(if self.is_denial() { ms.max(SECOND_MS) } else { ms })
     }
 
     /// Returns the longest reset among the windows that have nothing remaining.
@@ -106,7 +109,12 @@ impl Response<'_> {
             longest_ms = longest_ms.max(exhausted.filter_map(|(_, reset)| self.reset_ms(reset)).max());
         }
         // Servers round these up to seconds, so a reset of one second may be due at once.
-        longest_ms.filter(|ms| self.status == 429 || *ms > SECOND_MS)
+        longest_ms.filter(|ms| self.is_denial() || *ms > SECOND_MS).map(|ms| ms.max(SECOND_MS))
+    }
+
+    /// Returns whether the status is one that servers send for an exhausted quota.
+    fn is_denial(&self) -> bool {
+        matches!(self.status, 403 | 429)
     }
 
     /// Reads seconds from now, Unix seconds from 10^9, Unix milliseconds from 10^12, a timestamp, or a duration.

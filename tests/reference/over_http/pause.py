@@ -34,18 +34,21 @@ def pause_ms(status, headers, now_ms, max_pause_ms, backoff_ms):
     now_ms = now_ms if sent_ms is None else sent_ms
     least = min(max(backoff_ms, 1000), 60_000) if status == 429 else 0
 
+    # A client that was just denied would be denied again if it sent at once.
+    floor = 1000 if status in (403, 429) else 0
+
     asked = retry_after(lines, now_ms) if status in (403, 429, 503, 529) else []
     buckets = list(bucket_pauses(lines, now_ms))
     rounded = [*draft_resets(lines), *window_resets(lines, now_ms)]
-    windows = [ms for ms in rounded if status == 429 or ms > 1000]
+    windows = [ms for ms in rounded if floor or ms > 1000]
     if asked:
         pause = asked[0]
     elif status != 429 and in_ms(values(lines, "age")[0], 1):
         pause = 0
     elif buckets:
-        pause = max(*buckets, least)
+        pause = max(*buckets, least, floor)
     elif windows:
-        pause = max(windows)
+        pause = max(*windows, floor)
     else:
         pause = least
     return min(pause, max_pause_ms, LONGEST_MS)

@@ -118,13 +118,23 @@ def quotas():
     )
     yield from group(
         "rounded",
-        "Servers round waits up, so up to a second is ignored unless the status is 429.",
+        "Servers round waits up, so up to a second is ignored unless the status is 403 or 429.",
         (200, 'RateLimit: "a";r=0;t=1', 0),
         (503, "RateLimit-Remaining: 0", "RateLimit-Reset: 1", 0),
         (200, "RateLimit-Remaining: 0", "RateLimit-Reset: 1.001", 1001),
-        (429, "RateLimit-Remaining: 0", "RateLimit-Reset: 0.25", 250),
-        (429, 'RateLimit: "a";r=0;t=0', 0),
     )
+    for status in (403, 429):
+        yield from group(
+            f"about-to-reset-{status}",
+            "A denial whose exhausted quota resets within a second pauses for a second.",
+            (status, 'RateLimit: "a";r=0;t=0', 1000),
+            (status, 'RateLimit: "a";r=0;t=1', 1000),
+            (status, "RateLimit-Remaining: 0", "RateLimit-Reset: 0.25", 1000),
+            (status, "RateLimit-Remaining: 0", "RateLimit-Reset: 1.001", 1001),
+            (status, "X-RateLimit-Remaining: 0", f"X-RateLimit-Reset: {NOW_S - 5}", 1000),
+            (status, *openai("requests", 0, "20ms", 500), 1000),
+        )
+    yield from group("forbidden", "A 403 with permits left is no denial.", (403, 'RateLimit: "a";r=1;t=1', 0))
     why = "A reset is seconds from now, Unix seconds from 10^9, and Unix milliseconds from 10^12."
     resets = {20: 20_000, 10**9 - 1: HOUR, 10**9: 0, NOW_S + 20: 20_000, f"{NOW_S + 2}.5": 2500}
     resets |= {10**12 - 1: HOUR, 10**12: 0, NOW_S * 1000 + 2500: 2500, "9" * 30: HOUR, "soon": 0}
@@ -149,15 +159,16 @@ def timestamps():
 
     why = "A reset can be an RFC 3339 timestamp, in any zone. A fraction is rounded up."
     right = {"14T22:13:50Z": 30_000, "14t22:13:50z": 30_000, "14 22:13:50.0001Z": 30_001, "14T22:13:60Z": 40_000}
-    right |= {"15T03:43:50+05:30": 30_000, "14T14:13:50.25-08:00": 30_250, "14T22:13:19Z": 0}
-    right = {f"2023-11-{text}": ms for text, ms in right.items()} | {"0001-01-01T00:00:00+23:59": 0}
-    yield from group("timestamp", why, *rows(right))
+    right |= {"15T03:43:50+05:30": 30_000, "14T14:13:50.25-08:00": 30_250, "14T22:13:19Z": 1000}
+    right = {f"2023-11-{text}": ms for text, ms in right.items()} | {"0001-01-01T00:00:00+23:59": 1000}
+    # The back-off tells an ignored timestamp from one in the past.
+    yield from group("timestamp", why, *rows(right), backoff_ms=4000)
     why = "A timestamp that does not exist, or has no zone, is ignored."
     days = ["2023-11-31", "2023-13-01", "2024-00-01", "2024-1-01", "0000-01-01"]
     times = ["23:00:00", "23:00Z", "24:00:00Z", "23:00:61Z", "23:00:001Z", "23:00:00.Z", "23:00:00-24:00"]
     times += ["23:00:00-00:60", "23:00:00-0100"]
     wrong = [f"{day}T23:00:00Z" for day in days] + [f"2023-11-14T{time}" for time in times]
-    yield from group("no-timestamp", why, *rows(dict.fromkeys(wrong, 1000)))
+    yield from group("no-timestamp", why, *rows(dict.fromkeys(wrong, 4000)), backoff_ms=4000)
 
 
 def openai(unit, remaining, reset, limit=None):
