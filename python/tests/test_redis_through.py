@@ -8,6 +8,7 @@ import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
+from unittest.mock import MagicMock
 
 import pytest
 import trio
@@ -183,6 +184,18 @@ def test_failures_are_counted_and_logged(caplog: pytest.LogCaptureFixture) -> No
     assert "ConnectionError" in caplog.text
     assert through(lambda *_: None).check("ada").degraded
     assert "returned NoneType, must return the client's answer" in caplog.text
+
+
+def test_a_mock_is_a_failed_store(caplog: pytest.LogCaptureFixture) -> None:
+    decision = through(MagicMock().execute_command, on_store_error="deny").check("ada")
+    assert (decision.allowed, decision.degraded) == (False, True)
+    assert "the function returned MagicMock" in caplog.text
+
+
+def test_both_separators_give_one_storage_key(redis: Redis, client: Client) -> None:
+    limiter = through(client.execute_command, "sliding 5/hour,sliding 9/day")
+    assert limiter.check("ada")
+    assert shared("sliding 5/hour; sliding 9/day", name=limiter.name, store=redis.url).remaining("ada") == 4
 
 
 def test_mistakes_raise_and_say_what_to_write(redis: Redis, client: Any) -> None:

@@ -162,3 +162,17 @@ for (const [name, handle] of Object.entries({
     assert.deepEqual(codes, ["limiter_per_request"]);
   });
 }
+
+test("a mock whose Lua has 32-bit integers is a failed store", async () => {
+  const warnings = [];
+  native.onWarning(({ message }) => warnings.push(message));
+  // Redis runs the script with the sum that ioredis-mock computes.
+  const store = native.redisThrough(async ([command, script, ...rest]) => {
+    if (command === "EVALSHA") throw new Error("NOSCRIPT No matching script. Please use EVAL.");
+    return ioredis.call(command, script.replace(/2147483647 ?\+ ?1/, "-2147483648"), ...rest);
+  });
+  const limiter = native.shared("sliding 1/day", { name: "mock", store, onStoreError: "local", deadlineMs: 30_000 });
+  const decisions = [await limiter.check("ada"), await limiter.check("ada")];
+  assert.deepEqual(decisions.map(({ allowed, decidedBy }) => [allowed, decidedBy]), [[true, "local"], [false, "local"]]);
+  assert.match(warnings.join(), /ioredis-mock cannot run the script/);
+});

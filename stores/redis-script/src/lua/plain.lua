@@ -1,5 +1,12 @@
 -- The encoding for a user's client, one call at a time: each number is a space and digits. A reply starts with a word,
 -- because some clients parse anything that looks like JSON.
+
+-- Mocks that run Lua in JavaScript have 32-bit integers and corrupt binary values. Their replies would look right, and allow
+-- every call.
+if 2147483647 + 1 < 0 then
+  error('a mock such as ioredis-mock cannot run the script; in tests, use the store memory://', 0)
+end
+
 local keys, text = KEYS, ARGV[1]
 local _, count = string.gsub(text, ' ', '')
 local numbers = { string.match(text, string.rep(' (%d+)', count)) }
