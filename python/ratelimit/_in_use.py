@@ -12,7 +12,7 @@ from ._shared import SharedLimiter, shared
 MAX_RETURNED = 1024
 """How many distinct limits are remembered for one plan function."""
 
-LimitId = tuple[str, tuple[Policy, ...], str | None]
+LimitId = tuple[str, str | tuple[Policy, ...], str | None]
 """The name, the policies, and the URL unless the store is an object."""
 
 
@@ -47,9 +47,9 @@ class InUse:
         self._limiters.add(limiter)
         if plan is None or not isinstance(limiter, SharedLimiter) or limiter._opened_with is None:
             return
-        store, max_identities = limiter._opened_with
+        store, max_identities, _ = limiter._opened_with
         limits = self._returned.get(plan) or self._returned.setdefault(plan, {})
-        identity = identify(limiter, store)
+        identity = identify(limiter, limiter._opened_with)
         if known := limits.get(identity):
             if known.store != store and limiter._function is None:
                 known.move_to(store)
@@ -67,7 +67,7 @@ class InUse:
         live = list(self._limiters)
         yield from live
         self.has_overflowed = False
-        kept = {identify(it, it._opened_with[0]) for it in live if isinstance(it, SharedLimiter) and it._opened_with}
+        kept = {identify(it, it._opened_with) for it in live if isinstance(it, SharedLimiter) and it._opened_with}
         for limits in list(self._returned.values()):
             for identity, known in list(limits.items()):
                 name, policies, url = identity
@@ -82,5 +82,7 @@ class InUse:
                         yield shared(policies, name=name, store=store, max_identities=known.max_identities)
 
 
-def identify(limiter: SharedLimiter, store: object) -> LimitId:
-    return limiter._name, limiter.policies, store if isinstance(store, str) else None
+def identify(limiter: SharedLimiter, opened_with: tuple[Any, int, str | None]) -> LimitId:
+    store, _, text = opened_with
+    # A string is much faster to hash and compare.
+    return limiter._name, text or limiter.policies, store if isinstance(store, str) else None

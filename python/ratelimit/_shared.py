@@ -52,8 +52,8 @@ class SharedLimiter(Handle):
         **options: The options of `shared` by name.
     """
 
-    _opened_with: tuple[Any, int] | None = None
-    """The options `store` and `max_identities`, which reopen the counters. A view has none."""
+    _opened_with: tuple[Any, int, str | None] | None = None
+    """The store, `max_identities` and the policy string if any, which reopen the counters. A view has none."""
 
     def __new__(cls, *args: Any, **options: Any) -> "Self":
         # A subclass with its own `__init__` passes our arguments to `super().__init__`, which calls `_open_handle`.
@@ -63,7 +63,7 @@ class SharedLimiter(Handle):
         open_it = partial(open_store, store)
         inner = _Handle._deferred(open_it, *args, **options) if is_deferred else open_it(*args, **options)
         limiter = super().__new__(cls, inner, {})
-        limiter._keep_store(store, named)
+        limiter._keep_store(store, args, named)
         return limiter
 
     if TYPE_CHECKING:
@@ -73,12 +73,13 @@ class SharedLimiter(Handle):
     def _open_handle(self, *args: Any, **options: Any) -> _Handle:
         named = by_name(args[1:], options)
         store = user_store(named.get("store"))
-        self._keep_store(store, named)
+        self._keep_store(store, args, named)
         return open_store(store, *args, **options)
 
-    def _keep_store(self, store: UserStore, options: dict[str, Any]) -> None:
+    def _keep_store(self, store: UserStore, args: tuple[Any, ...], options: dict[str, Any]) -> None:
         """Keeps the store, and the user code that callers must run for it."""
-        self._opened_with = options.get("store"), options.get("max_identities", DEFAULT_MAX_IDENTITIES)
+        text = args[0] if args and type(args[0]) is str else None
+        self._opened_with = options.get("store"), options.get("max_identities", DEFAULT_MAX_IDENTITIES), text
         self._clients = (store,) if isinstance(store, RedisThrough) else ()
         self._function = store if isinstance(store, StoreFunction) else None
 
@@ -203,7 +204,7 @@ def by_name(values: tuple[Any, ...], options: dict[str, Any]) -> dict[str, Any]:
     return {**options, **dict(zip(POSITIONAL, values, strict=False))}
 
 
-def user_store(store: object) -> UserStore:
+def user_store(store: Any) -> UserStore:
     """Returns the store if it consists of the user's code."""
     return store if isinstance(store, RedisThrough) else StoreFunction(store) if callable(store) else None
 
