@@ -48,7 +48,7 @@ export function disableLimits(options: TestOptions = {}): () => void {
  * @param clock - A `ManualClock`, or a function that returns milliseconds. Defaults to `Date`, which fake timers control.
  * @returns A function that removes the clock.
  */
-export function useClock(clock: Clock = () => Date.now()): () => void {
+export function setClock(clock: Clock = () => Date.now()): () => void {
   checkClock(clock);
   return turnOn({ clock });
 }

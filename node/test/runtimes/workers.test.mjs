@@ -72,11 +72,11 @@ for (const [conditions, files] of [[[], "http ratelimit records stores waiting"]
 
 test("the test helpers work in a worker", async (context) => {
   const worker = await startWorker(context, `import { Limiter, shared } from "ratelimit-rs";
-    import { clearLimits, disableLimits, useClock } from "ratelimit-rs/testing";
+    import { clearLimits, disableLimits, setClock } from "ratelimit-rs/testing";
     const limiters = [new Limiter("1/day"), shared("1/day", { name: "api", store: "memory://" })];
     const check = async () => (await Promise.all(limiters.map((it) => it.check("ada")))).map((it) => it.allowed && it.atMs);
     export default { async fetch() {
-      useClock(() => 5);
+      setClock(() => 5);
       const seen = [await check(), await check()];
       await clearLimits({ everything: true });
       seen.push(await check());

@@ -7,7 +7,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { checkAll, consumeAll, Limiter, ManualClock, pacedFetch, shared } from "ratelimit-rs";
 import { clearLimits as clearMiddleware, rateLimit } from "ratelimit-rs/fetch";
-import { clearLimits, disableLimits, useClock } from "ratelimit-rs/testing";
+import { clearLimits, disableLimits, setClock } from "ratelimit-rs/testing";
 import { startRedis } from "../redis.mjs";
 
 setFlagsFromString("--expose-gc");
@@ -84,7 +84,7 @@ for (const [kind, create] of Object.entries(kinds)) {
     const limiter = create("1/minute");
     assert.ok(await allows(limiter));
     context.mock.timers.enable({ apis: ["Date", "setTimeout"], now: 59_000 });
-    const remove = useClock();
+    const remove = setClock();
     assert.ok(await allows(limiter));
     assert.equal((await checkAll(partsOf(limiter))).refusal.retryAfterMs, 1000);
     const waiting = limiter.consume("ada", FOREVER);
@@ -96,7 +96,7 @@ for (const [kind, create] of Object.entries(kinds)) {
 
   test(`${kind}: a manual clock ends waits, and so does its removal`, async () => {
     const [limiter, clock] = [create(HOURLY), new ManualClock(2 ** 50)];
-    const remove = useClock(clock);
+    const remove = setClock(clock);
     assert.ok(await allows(limiter));
     const [first, second] = [consumeAll(partsOf(limiter), FOREVER), limiter.consume("ada", FOREVER)];
     clock.advance(3_600_000);
@@ -109,8 +109,8 @@ for (const [kind, create] of Object.entries(kinds)) {
 test("clocks nest across module systems, and spare own clocks and stores", async () => {
   const [plain, own] = [new Limiter(HOURLY), new Limiter(HOURLY, { clock: () => 5 })];
   own.check("ada");
-  const outer = useClock(() => 1);
-  const inner = createRequire(import.meta.url)("ratelimit-rs/testing").useClock(() => 2);
+  const outer = setClock(() => 1);
+  const inner = createRequire(import.meta.url)("ratelimit-rs/testing").setClock(() => 2);
   assert.deepEqual([plain.check("ada").atMs, own.check("ada").atMs, own.allow("ada")], [2, 5, false]);
   assert.ok((await inRedis("2/day").check("ada")).atMs > 1e12);
   inner();
@@ -121,7 +121,7 @@ test("clocks nest across module systems, and spare own clocks and stores", async
 });
 
 test("wrong arguments are errors", async () => {
-  assert.throws(() => useClock(5), { field: "clock" });
+  assert.throws(() => setClock(5), { field: "clock" });
   assert.throws(() => disableLimits({ everything: "yes" }), { field: "everything" });
   await assert.rejects(clearLimits({ all: true }), /unknown option all/);
   await assert.rejects(clearMiddleware(EVERYTHING), /ratelimit-rs\/testing/);

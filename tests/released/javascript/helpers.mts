@@ -1,9 +1,9 @@
 // The test helpers that reach every limiter.
-// biome-ignore-all lint/correctness/useHookAtTopLevel: useClock is no React hook
+// biome-ignore-all lint/correctness/useHookAtTopLevel: setClock is no React hook
 import { ManualClock } from "ratelimit-rs";
-import { clearLimits, disableLimits, type TestOptions, useClock } from "ratelimit-rs/testing";
+import { clearLimits, disableLimits, setClock, type TestOptions } from "ratelimit-rs/testing";
 
 const options: TestOptions = { everything: true };
-const undo: (() => void)[] = [useClock(), useClock(new ManualClock()), disableLimits(), disableLimits(options)];
+const undo: (() => void)[] = [setClock(), setClock(new ManualClock()), disableLimits(), disableLimits(options)];
 for (const each of undo) each();
 await (clearLimits(options) satisfies Promise<void>);
