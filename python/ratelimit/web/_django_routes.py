@@ -3,7 +3,7 @@
 import functools
 import re
 from collections.abc import Iterator
-from enum import Enum, auto
+from enum import Enum
 from inspect import isfunction, unwrap
 from typing import Any
 
@@ -18,13 +18,13 @@ FORMAT_SUFFIX = re.compile(r"\\\.\(\?P<\w+>.+\)/\?\$|<drf_format_suffix[^>]*>")
 class Role(Enum):
     """What a decorated function is to the current request."""
 
-    ENTRY = auto()
+    ENTRY = 1
     """The framework calls it on the way to the handler, and expects a response."""
-    OPERATION = auto()
+    OPERATION = 2
     """The handler in Ninja, which may return any data."""
-    DELEGATE = auto()
+    DELEGATE = 3
     """A handler method that another one calls, as through `super()`."""
-    UNKNOWN = auto()
+    UNKNOWN = 4
 
 
 def role_of(function: Any, first: object, request: Any) -> Role:

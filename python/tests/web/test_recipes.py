@@ -235,7 +235,7 @@ def test_a_reset(load: Load) -> None:
 
 def test_a_manual_clock(load: Load) -> None:
     clock = ratelimit.ManualClock()
-    app = load("guides/tests.md").inline('RateLimit("1/minute"', clock=clock).asgi(Response())
+    app = load("guides/tests.md").inline('Limiter("1/minute"', "RateLimit({})", clock=clock).asgi(Response())
     for _ in range(2):
         assert passed(app) == 1
         clock.advance(60_000)
