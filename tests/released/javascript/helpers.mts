@@ -1,5 +1,4 @@
 // The test helpers that reach every limiter.
-// biome-ignore-all lint/correctness/useHookAtTopLevel: setClock is no React hook
 import { ManualClock } from "ratelimit-rs";
 import { clearLimits, disableLimits, setClock, type TestOptions } from "ratelimit-rs/testing";
 
