@@ -15,6 +15,11 @@ export function countsOnly(limiter: unknown): boolean {
   return countsOf(limiter)?.traits.store === "counter";
 }
 
+/** Returns how long a response may wait for the limiter's refund, which is 0 unless it has a lockout. */
+export function maxHoldMs(limiter: unknown): number {
+  return countsOf(limiter)?.traits.holdMs ?? 0;
+}
+
 /** Returns the limiter that a view was created from, or the argument if it is not a view. */
 export function originalOf<L>(limiter: L): L {
   return (countsOf(limiter)?.original.limiter as L | undefined) ?? limiter;

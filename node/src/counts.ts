@@ -69,6 +69,8 @@ export interface Traits {
   readonly clock?: Clock | undefined;
   /** `"memory"` is `memory://`. `"file"` is the file store of a `Limiter`. `"counter"` is an increment function. */
   readonly store?: "memory" | "file" | "counter" | "other" | undefined;
+  /** Set only if the limiter has a lockout: how long middleware may hold a response for a refund. */
+  readonly holdMs?: number | undefined;
   /** The `store` option of `shared`. */
   readonly source?: unknown;
   /** The option of `shared`, which reopening a file store needs. */

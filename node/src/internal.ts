@@ -1,6 +1,6 @@
 // What `web/` and `testing/` need from this package. `index.ts` exports it under one non-public name, so that
 // middleware and the program's own limiters run on the same engine.
-export { countsOnly, isOwn, isShared, originalOf, sharesCounters, undo } from "./any-limiter.js";
+export { countsOnly, isOwn, isShared, maxHoldMs, originalOf, sharesCounters, undo } from "./any-limiter.js";
 export { attached } from "./attached.js";
 export { calls, drainEvents } from "./calls.js";
 export { Counts, countsOf } from "./counts.js";

@@ -32,14 +32,19 @@ export function openLocal(policies: Policies, options: Options): Counts {
   checkClock(clock);
   if (path === undefined) {
     const open: Open = (numbers, ...more) => engine.inMemory(numbers, ...more, clock !== undefined);
-    return new Counts(withCommonOptions(policies, options, open), { clock });
+    return new Counts(withCommonOptions(policies, options, open), { clock, holdMs: holdMsOf(options) });
   }
   if (clock !== undefined) misuse("clock", "clock cannot be given with path: processes that share a limit use one clock");
   for (const [field, text] of Object.entries({ path, onStoreError: options.onStoreError ?? "" })) {
     if (typeof text !== "string") wrongType(field, text, "a string");
   }
   const open: OpenStore = (...common) => native("path", "path").inFile(...common, path);
-  return adopt(openStore(policies, options, open), { store: "file" });
+  return adopt(openStore(policies, options, open), { store: "file", holdMs: holdMsOf(options) });
+}
+
+/** Returns the deadline of a limiter that has a lockout. */
+export function holdMsOf({ lockoutMs, deadlineMs = 1000 }: Options): number | undefined {
+  return lockoutMs && deadlineMs;
 }
 
 /** Opens a limiter that another thread has shared. */

@@ -6,7 +6,7 @@ import type { Decision } from "./decision.js";
 import { platform } from "./engine.js";
 import { checkOptions, misuse, wrongType } from "./error.js";
 import type { KeyLike } from "./key.js";
-import { type OpenStore, adopt, checkClock, openStore } from "./open.js";
+import { type OpenStore, adopt, checkClock, holdMsOf, openStore } from "./open.js";
 import type { BlockOptions, ConsumeOptions, OnStoreError, Stats } from "./options.js";
 import { withStores } from "./parts.js";
 import type { Policy } from "./policy.js";
@@ -225,7 +225,7 @@ export function shared(policies: string | Policy | readonly Policy[], options: S
   if (clock !== undefined && traits?.store !== "memory") {
     misuse("clock", 'clock cannot be given with store, because a store has its own time; in a test, use the store "memory://"');
   }
-  const counts = adopt(openStore(policies, options, open), { store: "other", source: store, clock, maxIdentities, ...traits });
+  const counts = adopt(openStore(policies, options, open), { store: "other", source: store, holdMs: holdMsOf(options), clock, maxIdentities, ...traits });
   return new StoredLimiter(options.name, counts);
 }
 

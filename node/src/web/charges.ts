@@ -14,6 +14,8 @@ export interface Charged {
   /** For messages, and for settling by name. */
   readonly name: string;
   readonly isDryRun: boolean;
+  /** How long the response may wait for a refund. It is 0 without a lockout. */
+  readonly holdMs: number;
   readonly refundIf: RefundIf<never, never> | undefined;
   readonly warn: Warn;
   /** The middleware's limit, and the plans through which it chose this one. Each of them can settle the charge. */
@@ -38,6 +40,8 @@ export interface Charge {
    * a rollback, and at once if it is not checked.
    */
   state: "held" | "free" | "refunded" | "closed";
+  /** Whether `refundIf` has seen the status, or must not see it. */
+  isSeen?: true;
   /** The handler's `settle` or `refund`, if it is async. */
   correction?: Promise<unknown> | undefined;
 }
@@ -68,9 +72,11 @@ export class Charges {
   hasRun = false;
   /** Refunds in flight. An edge worker must await them, because sending the response cancels all its work. */
   pending: PromiseLike<unknown> | undefined;
+  /** The longest `holdMs` of the limits that checked the request. */
+  holdMs = 0;
+  /** Delays a response of Node.js until a call, which never rejects, has completed. */
+  hold: ((call: Promise<unknown>) => void) | undefined;
   #isEntered = false;
-  /** How many of the charges `refundByStatus` has seen. */
-  #seen = 0;
   /** The charges that a denial has closed, and whose permits are not rolled back yet. */
   #denied: Charge[] | undefined;
 
@@ -90,6 +96,7 @@ export class Charges {
   add(charge: Charge): void {
     if (charge.limit.isDryRun) this.hasDryRun = true;
     if (this.hasDryRun) warnOfSharedCounters(this.all, charge);
+    if (charge.limit.holdMs > this.holdMs && charge.key !== undefined) this.holdMs = charge.limit.holdMs;
     this.all.push(charge);
   }
 
@@ -108,7 +115,7 @@ export class Charges {
    */
   deny(): void {
     // The work is paid for, and `refundIf` must not see the denial.
-    if (this.hasRun) return void (this.#seen = this.all.length);
+    if (this.hasRun) return this.all.forEach((charge) => (charge.isSeen = true));
     for (const charge of this.all) {
       const { limit, taken, decision } = charge;
       if (taken === null) continue;
@@ -148,12 +155,13 @@ export class Charges {
 
   /**
    * Applies each limit's `refundIf`, once, to the status of the handler's response. The status is `undefined` if the
-   * middleware cannot see the response, as in Next middleware.
+   * middleware cannot see the response, as in Next middleware. An early call, as the response starts, is only for the
+   * limits that hold it.
    */
-  refundByStatus(status: number | undefined): void {
-    const unseen = this.all.slice(this.#seen);
-    this.#seen = this.all.length;
-    for (const charge of unseen) {
+  refundByStatus(status: number | undefined, isEarly = false): void {
+    for (const charge of this.all) {
+      if (charge.isSeen || (isEarly && charge.limit.holdMs === 0)) continue;
+      charge.isSeen = true;
       const { limit: { limiter, refundIf, warn }, taken } = charge;
       if (!holdsPermits(charge) || refundIf === undefined) continue;
       if (status === undefined) {
@@ -233,6 +241,7 @@ export class Charges {
       if (!isPromise(result)) return undefined;
       const done = Promise.resolve(result).catch(fail);
       this.pending = Promise.all([this.pending, done]);
+      if (limit.holdMs > 0) this.hold?.(done);
       return done;
     } catch (error) {
       return void fail(error);

@@ -11,6 +11,7 @@ import { attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleLimit, bySubnet, withDefaults } from "./compatible.js";
 import { type ExpressOptions, decided, translate, unlimited } from "./express-options.js";
+import { holdForRefunds } from "./hold.js";
 import { byIp } from "./key.js";
 import type { Denial } from "./limit.js";
 import { afterEnd, checkTrust, errorOf, node, refundLater, sendDenial, sendOneRetryAfter, setHeaders, unlessResponded } from "./node.js";
@@ -87,6 +88,7 @@ export function rateLimit(
       return refundLater(charges, response);
     }
     setHeaders(charges, response);
+    holdForRefunds(charges, response);
     if (denial !== null) return deny(denial, request, response, next);
     refundLater(charges, response);
     return next();

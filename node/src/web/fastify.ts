@@ -4,6 +4,7 @@ import { misuse, wrongType } from "../internal.js";
 import { type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleOptions, isCompatible } from "./compatible.js";
+import { holdForRefunds } from "./hold.js";
 import type { Denial } from "./limit.js";
 import { namedLimitsOf } from "./named.js";
 import { checkTrust, errorOf, node, refundLater, routeName, unlessResponded } from "./node.js";
@@ -114,6 +115,7 @@ function hookOf(given: unknown, scope: Scope, route?: string): Hook & { readonly
       if (reply.sent) return refundLater(charges, reply.raw);
       for (const name of charges.stale) reply.removeHeader(name);
       for (const [name, value] of charges.fields) reply.header(name, value);
+      holdForRefunds(charges, reply.raw);
       if (denial !== null) return deny(request, reply, denial, limit.warn);
       refundLater(charges, reply.raw);
       return done();

@@ -3,6 +3,7 @@ import type { Decision } from "../decision.js";
 import type { Header } from "../http.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
+import { holdForRefunds } from "./hold.js";
 import type { Denial } from "./limit.js";
 import { node, refundLater, sendOneRetryAfter, setHeaders } from "./node.js";
 import type { LimitOptions } from "./options.js";
@@ -53,6 +54,7 @@ export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): 
     const denial = await limit.evaluate(context, undefined);
     const charges = chargesOf(context.req);
     setHeaders(charges, context.res);
+    holdForRefunds(charges, context.res);
     try {
       if (denial !== null) return await deny(context, denial, limit.warn);
       refundLater(charges, context.res);

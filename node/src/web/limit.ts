@@ -2,7 +2,7 @@ import type { Decision } from "../decision.js";
 import type { Refusal, Template } from "../http.js";
 import type { Key } from "../key.js";
 import type { Policy } from "../policy.js";
-import { hasFileStore, missingKey, originalOf, respond, template, termsOf } from "../internal.js";
+import { hasFileStore, isShared, maxHoldMs, missingKey, originalOf, respond, template, termsOf } from "../internal.js";
 import { type Charge, type Charged, type Charges, type Taken, chargesOf } from "./charges.js";
 import { logDryRun } from "./dry-run.js";
 import { type KeyReader, headerOf, keyReader } from "./key.js";
@@ -30,6 +30,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   readonly terms: number;
   readonly name: string;
   readonly isDryRun: boolean;
+  readonly holdMs: number;
   readonly refundIf: RefundIf<R, C> | undefined;
   readonly #platform: Platform<R, C>;
   readonly #options: O;
@@ -57,6 +58,8 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     this.terms = termsOf(this, this.#policies, { names: namesOf(limiter, options), fields, saturatedStatus });
     this.#onlyCounts = onlyCounts(limiter, options, warn);
     this.refundIf = this.#onlyCounts ? undefined : options.refundIf;
+    const canBeLate = isShared(limiter) || this.refundIf !== undefined;
+    this.holdMs = canBeLate && !this.isDryRun ? maxHoldMs(limiter) : 0;
     this.#usage = usageOf(originalOf(limiter));
     if (platform.isWorker && options.enabled !== false && (isInMemory(limiter) || options.store === "memory://")) {
       const effect = "each worker process counts for itself, so a client can use a limit in each";

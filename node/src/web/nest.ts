@@ -12,6 +12,7 @@ import type { Refusal } from "../http.js";
 import { checkOptions, misuse, wrongType } from "../internal.js";
 import { type Arguments, type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
+import { holdForRefunds } from "./hold.js";
 import { NamedLimits, namedLimitsOf } from "./named.js";
 import { checkTrust, node, refundLater, routeName, sendDenial, sendOneRetryAfter, setHeaders } from "./node.js";
 import { type Defaults, type Limit, type LimitOptions, checkTypes, inherited } from "./options.js";
@@ -152,6 +153,7 @@ async function enforce(limit: NestLimit, context: ExecutionContext): Promise<tru
   const charges = chargesOf(raw<IncomingMessage>(request));
   // A timeout may have responded while the limit was being checked.
   if (!raw(response).headersSent) setHeaders(charges, raw(response));
+  holdForRefunds(charges, raw(response));
   if (denial === null) {
     refundLater(charges, raw(response));
     return true;
