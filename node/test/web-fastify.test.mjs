@@ -1,4 +1,5 @@
 // What only Fastify has: the plugin, its scopes and its hooks.
+import otherPlugin from "@fastify/rate-limit";
 import Fastify from "fastify";
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -69,6 +70,15 @@ for (const isAwaited of [true, false]) {
     assert.deepEqual(await statuses(app.get("/", hello), "/", "/"), [200, 429]);
   });
 
+  each("max and timeWindow limit a route", {}, async (app) => {
+    const windows = [[1, 5000, 5], [1, "5000", 5], [1, "1 minute", 60], [1, "2m", 120], [async () => 1, "1.5 Hours", 5400]];
+    windows.forEach(([max, timeWindow], index) => app.get(`/${index}`, limited({ max, timeWindow, clock: () => 0 }), hello));
+    for (const [index, [, , seconds]] of windows.entries()) {
+      assert.equal((await app.inject(`/${index}`)).headers["ratelimit-policy"], `"default";q=1;w=${seconds}`);
+      assert.deepEqual(await statuses(app, `/${index}`), [429]);
+    }
+  });
+
   each("options without a limit warn", { max: 1, timeWindow: "1 hour" }, async (app) => {
     await app.ready();
     expectWarnings(/^missing_limit: .*max, timeWindow. Write limit/);
@@ -95,4 +105,28 @@ test("a limit in the wrong place, a key from the unread body and trust in every 
   app.post("/", limited({ limit: ONE, key: ({ body }) => body?.email }), hello);
   await app.inject({ method: "POST", url: "/", payload: { email: "a" } });
   expectWarnings(/^spoofable_address/, /^missing_key: .*hook: "preHandler"/);
+});
+
+test("max and timeWindow are left to @fastify/rate-limit, only in its scope", async () => {
+  const app = await Fastify().register(rateLimit);
+  const options = () => limited({ max: 1, timeWindow: "1 day" });
+  await app.register(async (scope) => {
+    await scope.register(otherPlugin, { global: false });
+    scope.get("/theirs", options(), hello);
+  });
+  app.get("/ours", options(), hello);
+  assert.equal((await app.inject("/theirs")).headers.ratelimit, undefined);
+  assert.deepEqual(await statuses(app, "/theirs"), [429]);
+  assert.match((await app.inject("/ours")).headers.ratelimit, /a=0/);
+  expectWarnings();
+});
+
+test("a wrong max or timeWindow is an error that names it", async () => {
+  const app = await Fastify().register(rateLimit);
+  for (const timeWindow of [undefined, 0, "soon", "1 moon", () => 1]) {
+    assert.throws(() => app.get("/", limited({ max: 1, timeWindow }), hello), /timeWindow is .*"1 minute"/);
+  }
+  for (const max of [undefined, -1, (_request, _key) => 1]) {
+    assert.throws(() => app.get("/", limited({ max, timeWindow: 1000 }), hello), /max is /);
+  }
 });

@@ -4,12 +4,13 @@ import { misuse, wrongType } from "../internal.js";
 import { type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleOptions, isCompatible } from "./compatible.js";
+import { isWindowed, withLimit } from "./fastify-options.js";
 import { holdForRefunds } from "./hold.js";
 import type { Denial } from "./limit.js";
 import { namedLimitsOf } from "./named.js";
 import { checkTrust, errorOf, node, refundLater, routeName, unlessResponded } from "./node.js";
 import { DEFAULTS, type Defaults, type Limit, type LimitOptions, inherited } from "./options.js";
-import { type Platform, isPromise, then } from "./platform.js";
+import { type MaybePromise, type Platform, isPromise, then } from "./platform.js";
 import { notePassed } from "./settle-by-name.js";
 import { type Warn, noResponse, warnOnce } from "./warnings.js";
 
@@ -46,6 +47,16 @@ export interface FastifyLimit extends FastifyOptions {
   readonly limit: Limit<FastifyRequest, FastifyReply>;
 }
 
+/** A route's fixed window in the form of `@fastify/rate-limit`. If that plugin is registered too, it enforces this one. */
+interface WindowedLimit extends FastifyOptions {
+  /** Requests per window, or a function that returns that number for each request. */
+  readonly max: number | ((request: FastifyRequest) => MaybePromise<number>);
+  /** The window length in milliseconds, or a string such as `"1 minute"`. */
+  readonly timeWindow: number | string;
+  /** Omit it: `max` and `timeWindow` replace it. */
+  readonly limit?: undefined;
+}
+
 /** The plugin options that route limits inherit. */
 type RouteDefaults = Defaults & Pick<FastifyOptions, "hook">;
 
@@ -60,7 +71,7 @@ export type PluginOptions =
 declare module "fastify" {
   interface FastifyContextConfig {
     /** This route's own limit, checked after the application's. `false` exempts the route from all limits. */
-    rateLimit?: FastifyLimit | string | false;
+    rateLimit?: FastifyLimit | WindowedLimit | string | false;
   }
 }
 
@@ -97,7 +108,7 @@ function withOptions(given: unknown): Partial<FastifyLimit> {
 
 function hookOf(given: unknown, scope: Scope, route?: string): Hook & { readonly limit: Attached } {
   const defaults = (route === undefined ? undefined : scope[LIMITED]) ?? {};
-  const { limit: own, hook: name = defaults.hook ?? "onRequest", ...options } = withOptions(given);
+  const { limit: own, hook: name = defaults.hook ?? "onRequest", ...options } = withOptions(isWindowed(given) ? withLimit(given) : given);
   if (!HOOKS.includes(name)) wrongType("hook", name, `one of ${HOOKS.join(", ")}`);
   // All scopes of an application have the same server.
   const limit: Attached = attach(fastify, [own, options], inherited(defaults, route ?? ""), namedLimitsOf(scope.server));
@@ -156,6 +167,10 @@ const HOOKED = Symbol.for("ratelimit-rs.hooked");
 
 type Scope = FastifyInstance & { [LIMITED]?: RouteDefaults };
 
+function isForOtherPlugin(own: unknown, scope: Scope): boolean {
+  return isWindowed(own) && scope.hasPlugin("@fastify/rate-limit");
+}
+
 /** Installs the limits from the routes' `config.rateLimit`. */
 function limitRoutes(app: FastifyInstance, warn: Warn): void {
   let last: { readonly name: string; readonly hook: Hook } | undefined;
@@ -168,10 +183,11 @@ function limitRoutes(app: FastifyInstance, warn: Warn): void {
     }
     if (own === false) hasUnlimitedRoutes = true;
     if (own === undefined || own === false) return;
+    route.config = Object.assign({ [HOOKED]: true }, route.config);
+    if (isForOtherPlugin(own, this)) return;
     // Fastify adds a HEAD route after each GET route. The two share a limit.
     const hook = route.method === "HEAD" && last?.name === name ? last.hook : hookOf(own, this, name);
     last = { name, hook };
-    route.config = Object.assign({ [HOOKED]: true }, route.config);
     route[hook.name] = [route[hook.name] ?? [], handlerOf(hook)].flat() as never;
   });
 }
@@ -186,6 +202,10 @@ function limitUnseenRoutes(app: FastifyInstance, warn: Warn): void {
   const instead = "Write await app.register(rateLimit) before the route";
 
   function make(own: unknown, scope: Scope, name: string, isNotFound: boolean): Hook | null {
+    if (isForOtherPlugin(own, scope)) {
+      warn("not_attached", `the limit of ${name} is left to @fastify/rate-limit. Register both plugins with await, before the route`, name);
+      return null;
+    }
     try {
       const hook = hookOf(own, scope, name);
       // `reply.callNotFound` runs no other hook.

@@ -1,0 +1,37 @@
+// The form in which @fastify/rate-limit configures a route's limit.
+import { wrongType } from "../internal.js";
+import { isCompatible, separated } from "./compatible.js";
+
+interface Windowed {
+  readonly max?: unknown;
+  readonly timeWindow?: unknown;
+}
+
+const UNITS_MS: readonly (readonly [RegExp, number])[] = [
+  [/^(|ms|msecs?|milliseconds?)$/, 1],
+  [/^(s|secs?|seconds?)$/, 1000],
+  [/^(m|mins?|minutes?)$/, 60_000],
+  [/^(h|hrs?|hours?)$/, 3_600_000],
+  [/^(d|days?)$/, 86_400_000],
+  [/^(w|wks?|weeks?)$/, 7 * 86_400_000],
+  [/^(y|yrs?|years?)$/, 365.25 * 86_400_000],
+];
+
+/** Returns whether a route's options have `max` or `timeWindow` in place of `limit`. */
+export function isWindowed(given: unknown): given is Windowed {
+  return isCompatible(given) && given.limit === undefined && ("max" in given || "timeWindow" in given);
+}
+
+/** Replaces `max` and `timeWindow` with a fixed window as `limit`. */
+export function withLimit({ max, timeWindow, ...options }: Windowed): object {
+  // There, a function's second argument is the key. Here the limit is chosen before the key is known.
+  const isCount = typeof max === "function" ? max.length < 2 : max === Infinity || /^\d+$/.test(String(max));
+  if (!isCount) wrongType("max", max, "a number of requests, or a function of only the request");
+  return { ...options, ...separated({ max, windowMs: windowMsOf(timeWindow) }) };
+}
+
+function windowMsOf(timeWindow: unknown): number {
+  const [, count, unit = ""] = /^(\d*\.?\d+) *([a-z]*)$/.exec(String(timeWindow).toLowerCase()) ?? [];
+  const windowMs = Math.round(Number(count) * (UNITS_MS.find(([names]) => names.test(unit))?.[1] ?? 0));
+  return windowMs >= 1 ? windowMs : wrongType("timeWindow", timeWindow, 'milliseconds, or a string such as "1 minute"');
+}
