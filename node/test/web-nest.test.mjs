@@ -38,6 +38,12 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
     expectWarnings(...warnings);
   });
 
+  each("controllers with one class name in a store are asked for a name", {
+    imports: [RateLimitModule.forRoot(TWO, { name: "site", store: "memory://" })],
+    controllers: [["a"], ["b"], ["c", "own"], ["d", "own"]].map(([path, own]) =>
+      controller({ [path]: [] }, RateLimit("sliding 9/day", own && { name: own }))),
+  }, { a: [200, 200], b: [200, 200], c: [200], d: [200] }, /^shared_counters: .*"Routes".*Give each @RateLimit a name/);
+
   for (const hasModule of [true, false]) {
     each(`a route's decorators replace its controller's, ${hasModule ? "with" : "without"} the module`, {
       imports: hasModule ? [RateLimitModule.forRoot("0/day")] : [],

@@ -7,6 +7,14 @@ type Options = LimitOptions<never, never>;
 /** The named limits of one application that count in memory. In a store, the name does the same. */
 export class NamedLimits {
   readonly #first = new Map<string, { readonly options: Options; readonly counters: unknown }>();
+  readonly #defaultNames = new Set<string>();
+
+  /** Records a limit's default name in a store, and returns whether no other limit has it. */
+  claim(name: string): boolean {
+    const isFree = !this.#defaultNames.has(name);
+    this.#defaultNames.add(name);
+    return isFree;
+  }
 
   /** Returns the counters of the first limit with this name and these policies, which may be `own`. */
   share<T>(policies: string, options: Options, warn: Warn, own: T): T {

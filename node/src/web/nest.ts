@@ -269,7 +269,16 @@ export function RateLimit<R = any, C = any>(...given: Arguments<R, C, NestOption
   const ruleAt = (place: string): Rule => {
     const made = new WeakMap<NamedLimits, NestLimit>();
     return (defaults, named) => {
-      if (!made.has(named)) made.set(named, attach(nest, given, inherited(defaults, place), named));
+      if (!made.has(named)) {
+        const inheritance = inherited(defaults, place);
+        const limit: NestLimit = attach(nest, given, inheritance, named);
+        const { name } = limit.options;
+        if (name !== undefined && name === inheritance.name && !named.claim(name)) {
+          const effect = "so equal limits share their counters in the store";
+          limit.warn("shared_counters", `two controllers have the default name "${name}", ${effect}. Give each @RateLimit a name`);
+        }
+        made.set(named, limit);
+      }
       return made.get(named) as NestLimit;
     };
   };
