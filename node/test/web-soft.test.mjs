@@ -8,6 +8,7 @@ import { Hono } from "hono";
 import { NextResponse } from "next/server.js";
 import { Limiter } from "ratelimit-rs";
 import { rateLimit as onExpress } from "ratelimit-rs/express";
+import { rateLimit as onFetch } from "ratelimit-rs/fetch";
 import { rateLimit as onHono } from "ratelimit-rs/hono";
 import { rateLimit as onNext } from "ratelimit-rs/next";
 import { served, statuses } from "./servers.mjs";
@@ -99,4 +100,11 @@ test("Next: a denied request is charged only if it continues to a route", async 
     for (let count = 0; count < 3; count++) await middleware(new Request("http://site/"));
     assert.equal(outer.remaining("ada"), remaining, String(onDenied));
   }
+});
+
+test("fetch: the outer limit is rolled back before onDenied, which cannot continue to a route", async () => {
+  const outer = new Limiter(HARD);
+  const onDenied = () => Response.json(outer.remaining("ada"));
+  const handler = onFetch(outer, login)(onFetch("0/day", { key, onDenied })(assert.fail));
+  assert.equal(await (await handler(new Request("http://site/"))).json(), 3);
 });

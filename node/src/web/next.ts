@@ -9,6 +9,7 @@ export * from "./exports.js";
 /** Next does not expose the peer address. */
 const next: Platform<NextRequest, unknown> = {
   ...standard,
+  canWaive: true,
   hasAddress: false,
   address: () => undefined,
   peer: () => undefined,
