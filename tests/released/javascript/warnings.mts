@@ -4,6 +4,7 @@ import { createNoopMeter, type Meter } from "@opentelemetry/api";
 import Fastify from "fastify";
 import { Limiter, onWarning, pacedFetch } from "ratelimit-rs";
 import { type FastifyLimit, rateLimit, settle } from "ratelimit-rs/fastify";
+import { rateLimit as forFetch } from "ratelimit-rs/fetch";
 import { observe } from "ratelimit-rs/opentelemetry";
 
 const codes: string[] = [];
@@ -41,3 +42,13 @@ await requestAndSettle({ limit }, { limit: "9/day", dryRun: true });
 expectWarning("wrong_option");
 await requestAndSettle({ limit: "9/day", name: "api" }, { limit: "9/day", name: "api", lockoutMs: 1 });
 expectWarning("split_over_routes");
+
+const failing = forFetch(Object.assign(new Limiter("9/day"), { reset: () => assert.fail() }), { key: () => "ada" });
+await failing((request) => failing.reset(request).then(() => new Response()))(new Request("http://localhost/"));
+expectWarning("reset_failed");
+
+globalThis.fetch = async () => new Response();
+const paced = pacedFetch(new Limiter("9/day"), { timeoutMs: 0 });
+globalThis.fetch = (input) => Promise.resolve().then(() => paced(input));
+await fetch("http://localhost/");
+expectWarning("global_fetch");
