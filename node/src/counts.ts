@@ -57,7 +57,12 @@ class Owner extends (function (limiter: object) { return limiter; } as unknown a
   }
 
   static of(limiter: unknown): Counts | undefined {
-    return #counts in Object(limiter) ? (limiter as Owner).#counts : undefined;
+    // Next 13 cannot parse `#counts in limiter`. The first test spares most other objects the cost of an exception.
+    try {
+      return "withLimits" in Object(limiter) ? (limiter as Owner).#counts : undefined;
+    } catch {
+      return undefined;
+    }
   }
 }
 
