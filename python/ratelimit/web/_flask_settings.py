@@ -28,7 +28,7 @@ def init_app(group: Limits, app: Flask) -> None:
         name: value for name, value in app.config.items() if name.startswith("RATELIMIT_") and value not in (None, "")
     }
     for name in sorted(settings.keys() - {*OPTIONS, *LIMITS}):
-        report_once(f"ignored_option: the setting {name} has no effect. Remove it, and pass options to Limits(...)")
+        report_once(f"ignored_option: limits.init_app does not read {name}. Pass other options to Limits(...)")
     # `from_prefixed_env` reads 0 and 1 as integers.
     if settings.get("RATELIMIT_ENABLED") in (0, 1):
         settings["RATELIMIT_ENABLED"] = bool(settings["RATELIMIT_ENABLED"])
