@@ -1,5 +1,6 @@
 // One timer shared by all sleeping calls. It keeps the process alive while there are any.
 import { type Sleeper, Sleepers } from "./sleepers.js";
+import { timerMs } from "./system-clock.js";
 
 /** The longest delay that `setTimeout` supports. A longer one would fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -17,7 +18,7 @@ let isFresh = false;
 
 /** Wakes a sleeper after `waitMs`. */
 export function setAlarm(sleeper: Sleeper, waitMs: number): void {
-  sleeper.atMs = waitMs === Infinity ? waitMs : performance.now() + waitMs;
+  sleeper.atMs = waitMs === Infinity ? waitMs : timerMs() + waitMs;
   sleepers.add(sleeper);
   if (!isFresh || timer?.setBy !== setTimeout || sleeper.atMs < timer.atMs) setTimer();
 }
@@ -34,7 +35,7 @@ function setTimer(): void {
   timer = undefined;
   const { firstMs } = sleepers;
   if (firstMs === undefined) return;
-  const nowMs = performance.now();
+  const nowMs = timerMs();
   const waitMs = Math.min(Math.max(0, firstMs - nowMs), MAX_TIMER_MS);
   const own: Timer = { id: setTimeout(() => fire(own), Math.ceil(waitMs)), atMs: nowMs + waitMs, setBy: setTimeout };
   timer = own;
@@ -45,7 +46,7 @@ function setTimer(): void {
 function fire(own: Timer): void {
   if (timer === own) timer = undefined;
   // A test runner may have faked the timers but not the clock, which then lags behind.
-  sleepers.wakeUntil(Math.max(own.atMs, performance.now()));
+  sleepers.wakeUntil(Math.max(own.atMs, timerMs()));
   // Let the woken calls run first: usually one of them sets the timer.
   void Promise.resolve().then(() => timer ?? setTimer());
 }

@@ -3,6 +3,7 @@
 // Each call therefore has its own timer, and is polled only within its own request. If a call misses its heartbeat, the
 // other calls remove it from its queue. If it was merely late, it rejoins.
 import { PendingCall, type Start, calls, hooks } from "./calls.js";
+import { timerMs } from "./system-clock.js";
 
 /** How often a call signals that its request is still alive. */
 const HEARTBEAT_MS = 100;
@@ -22,7 +23,7 @@ const resumesElsewhere =
 let searchAtMs = 0;
 
 class RequestCall extends PendingCall {
-  readonly #beganMs = performance.now();
+  readonly #beganMs = timerMs();
   #seenMs = this.#beganMs;
   #resume: (() => void) | undefined;
   #isDropped = false;
@@ -48,7 +49,7 @@ class RequestCall extends PendingCall {
   }
 
   protected override sleep(waitMs: number): void {
-    if (this.target.manualClock === undefined) void this.#heartbeat(performance.now() + waitMs);
+    if (this.target.manualClock === undefined) void this.#heartbeat(timerMs() + waitMs);
     else super.sleep(waitMs);
   }
 
@@ -56,7 +57,7 @@ class RequestCall extends PendingCall {
     // Only a call that waits for permits is woken by other requests.
     const mustPoll = resumesElsewhere && this.#waits;
     do {
-      const nowMs = (this.#seenMs = performance.now());
+      const nowMs = (this.#seenMs = timerMs());
       let timer;
       await new Promise<void>((resolve) => {
         // Other requests resolve a separate promise. If they resolved this one, the timer could no longer resume it,
@@ -66,7 +67,7 @@ class RequestCall extends PendingCall {
         RequestCall.#dropExpired(nowMs);
       });
       clearTimeout(timer);
-    } while (this.number !== 0 && !this.isDue && performance.now() < untilMs);
+    } while (this.number !== 0 && !this.isDue && timerMs() < untilMs);
     if (this.#isDropped) return this.#restart();
     if (!this.isDue && this.number !== 0) this.wake();
     if (this.isDue) this.advance();
@@ -75,7 +76,7 @@ class RequestCall extends PendingCall {
   #restart(): void {
     this.#isDropped = this.isDue = false;
     try {
-      this.#start(performance.now() - this.#beganMs);
+      this.#start(timerMs() - this.#beganMs);
       super.begin(this.#start, this.#waits);
     } catch (error) {
       this.fail(error);

@@ -1,7 +1,7 @@
 // The system clock, which the WebAssembly module imports.
 
 /** Cached, because in Node.js the global is a getter that costs as much as reading the clock. */
-const { performance } = globalThis;
+const { performance = Date } = globalThis;
 
 let offsetMs: number | undefined;
 
@@ -13,4 +13,9 @@ export function systemMs(): number {
   // While an edge worker loads, its clocks read 0.
   if (monotonicMs === 0 && offsetMs === undefined) return Date.now();
   return (offsetMs ??= Date.now() - monotonicMs) + monotonicMs;
+}
+
+/** Returns the time for timers, following fake ones. The edge runtime of older Next versions has no `performance`. */
+export function timerMs(): number {
+  return (globalThis.performance ?? Date).now();
 }
