@@ -175,6 +175,7 @@ BUILDS = {
     "build-node-modules": build(npm_ci("--include=dev", "for-tests"), needs="node"),
     "build-npm": build(f"{NPM_BUILD} tests", "build-native build-wasm build-node-modules"),
     "build-npm-archives": build(f"{NPM_BUILD} test-archives", "build-npm"),
+    "build-npm-oldest": build(npm_ci("--include=dev", "for-tests", directory="node/test/oldest"), needs="node"),
     "build-packaging": build(npm_ci("--include=dev", "for-tests", directory="node/test/packaging"), needs="node"),
     "build-runtimes": build(npm_ci("--include=dev", "for-tests", directory="node/test/runtimes"), needs="node"),
     # The addon as it is published. With glibc, Zig links it against an old version.
@@ -393,6 +394,7 @@ PACKAGES = {
         "build-wheel",
         "venv redis-server",
     ),
+    "test-javascript-oldest": Step(node_test("oldest"), "build-npm build-npm-oldest"),
     "check-npm-git": Step(
         "node node/test/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=BUILD_LIMIT_S
     ),

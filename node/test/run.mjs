@@ -30,6 +30,6 @@ const { status } = spawnSync(process.execPath, ["--test", ...defaults, ...option
 if (paths.length === 0) {
   const others = readdirSync(".").filter((name) => isDirectory(name) && testsIn(name).length > 0);
   console.log(`\nNot run, because they need time, servers or more packages: node/test/{${others.join()}}.`);
-  console.log("`make test-all` runs them.");
+  console.log("`make test-all` runs them, except oldest, which is part of `make release-check`.");
 }
 process.exitCode = status ?? 1;
