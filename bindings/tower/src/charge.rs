@@ -7,6 +7,7 @@ use crate::fields;
 use crate::key::RequestKey;
 use crate::limited::Limited;
 use crate::settings::{Chosen, Picked, Settings};
+use crate::shared::PendingRefund;
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::request::Parts;
@@ -161,34 +162,36 @@ fn response_of<B: RefusalBody>(refusal: Refusal) -> Response<B> {
 impl Charge {
     /// Refunds the request if its response qualifies, and writes the headers.
     #[inline]
-    pub(crate) fn settle<B>(&self, response: &mut Response<B>) {
+    pub(crate) fn settle<B>(&self, response: &mut Response<B>) -> Option<PendingRefund> {
         // Most responses of handlers have no extensions.
         let inner = match response.extensions().is_empty() {
             true => None,
             false => response.extensions_mut().remove(),
         };
-        self.refund(response.status(), inner);
+        let refund = self.refund(response.status(), inner);
         self.finish(response, inner);
+        refund
     }
 
     #[inline(never)]
-    fn refund(&self, status: StatusCode, inner: Option<HeadersWritten>) {
+    fn refund(&self, status: StatusCode, inner: Option<HeadersWritten>) -> Option<PendingRefund> {
         let outcome = match inner {
             Some(HeadersWritten { is_denied: true }) => Outcome::RefusedWithin,
             _ => Outcome::Status(status.as_u16()),
         };
         let (Some(limited), Some(key), Some(decision)) = (self.attached.limited(), &self.key, &self.attached.decision)
         else {
-            return;
+            return None;
         };
         if self.attached.settings.refunds(outcome) {
             match (limited, outcome) {
                 // A cost of 0 is in range.
                 (Chosen::Memory(limited), Outcome::RefusedWithin) => _ = limited.limiter().settle(key, decision, 0),
                 (Chosen::Memory(limited), _) => _ = limited.limiter().refund(key, decision),
-                (Chosen::Shared(limited), _) => limited.refund(key, decision, outcome),
+                (Chosen::Shared(limited), _) => return limited.refund(key, decision, outcome),
             }
         }
+        None
     }
 
     /// Writes the headers unless an inner layer has, and marks the response for outer layers.

@@ -182,7 +182,7 @@ impl RateLimitLayer {
     /// status that only a successful login has.
     ///
     /// The headers show the decision before the refund. If `function` panics, a warning is logged and nothing is
-    /// refunded.
+    /// refunded. If the limiter has a lockout, the response waits for the refund, at most for the store's deadline.
     #[must_use]
     pub fn refund_if(self, function: impl Fn(StatusCode) -> bool + Send + Sync + 'static) -> RateLimitLayer {
         self.set(|settings| settings.refund = Refund::Function(Arc::new(function)))

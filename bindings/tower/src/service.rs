@@ -5,6 +5,7 @@ use crate::body::RefusalBody;
 use crate::charge::{Charge, decide, decide_async, denial_response, error_response, skip};
 use crate::key::BoxFuture;
 use crate::settings::{Picked, Settings};
+use crate::shared::PendingRefund;
 use http::request::Parts;
 use http::{Request, Response};
 use pin_project_lite::pin_project;
@@ -148,6 +149,7 @@ pin_project! {
     enum State<F, B, E> {
         Deciding { later: BoxFuture<'static, State<F, B, E>> },
         Passing { #[pin] inner: F, charge: Charge },
+        Refunding { refund: PendingRefund, response: Option<Response<B>> },
         Denied { response: Option<Response<B>> },
     }
 }
@@ -173,8 +175,10 @@ impl<F: Future<Output = Result<Response<B>, E>>, B, E> State<F, B, E> {
         let mut result;
         if let Projected::Passing { inner, charge } = self.as_mut().project() {
             result = inner.poll(context);
-            if let Poll::Ready(Ok(response)) = &mut result {
-                charge.settle(response);
+            if let Poll::Ready(Ok(response)) = &mut result
+                && let Some(refund) = charge.settle(response)
+            {
+                self.hold(refund, &mut result, context);
             }
         } else {
             result = self.poll_otherwise(context);
@@ -182,7 +186,21 @@ impl<F: Future<Output = Result<Response<B>, E>>, B, E> State<F, B, E> {
         result
     }
 
-    /// Awaits the decision and continues with its result, or returns a denial.
+    /// Takes the response out of `result` until its refund has finished.
+    #[cold]
+    fn hold(
+        mut self: Pin<&mut Self>,
+        refund: PendingRefund,
+        result: &mut Poll<Result<Response<B>, E>>,
+        context: &mut Context<'_>,
+    ) {
+        if let Poll::Ready(response) = std::mem::replace(result, Poll::Pending) {
+            self.set(State::Refunding { refund, response: response.ok() });
+            *result = self.poll_otherwise(context);
+        }
+    }
+
+    /// Awaits the decision and continues with its result, awaits a refund, or returns a denial.
     #[cold]
     fn poll_otherwise(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<Response<B>, E>> {
         match self.as_mut().project() {
@@ -190,6 +208,10 @@ impl<F: Future<Output = Result<Response<B>, E>>, B, E> State<F, B, E> {
                 let next = ready!(later.as_mut().poll(context));
                 self.set(next);
                 self.poll(context)
+            }
+            Projected::Refunding { refund, response } => {
+                ready!(refund.as_mut().poll(context));
+                response.take().map_or(Poll::Pending, |response| Poll::Ready(Ok(response)))
             }
             // `None` only after completion, when the future must not be polled again.
             Projected::Denied { response } => {

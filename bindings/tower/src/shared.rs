@@ -13,6 +13,9 @@ use std::task::{Context, Poll, Waker};
 
 const NO_RUNTIME: &str = "refund_failed: a refund to a store needs a task of its own; run the server on tokio";
 
+/// A refund in flight that its response waits for.
+pub(crate) type PendingRefund = BoxFuture<'static, ()>;
+
 /// A limiter whose counters several processes share. With the `shared` feature, `ratelimit_any::Handle` implements it,
 /// as do the older limiters of `ratelimit-shared` and `ratelimit-host`.
 ///
@@ -150,11 +153,13 @@ impl SharedLimited {
         self.0.only_counts
     }
 
-    /// Refunds or rolls back permits. It starts immediately, so that it precedes the client's next request, and
-    /// finishes in the background, so that it does not delay the response.
-    pub(crate) fn refund(&self, key: &RequestKey, decision: &Decision, outcome: Outcome) {
+    /// Refunds or rolls back permits. It starts immediately, and finishes in the background.
+    ///
+    /// With a lockout, returns what the response must wait for, which ends by the store's deadline. Otherwise the
+    /// client's next request could reach another process before the refund, be denied, and start the lockout.
+    pub(crate) fn refund(&self, key: &RequestKey, decision: &Decision, outcome: Outcome) -> Option<PendingRefund> {
         if self.only_counts() {
-            return;
+            return None;
         }
         let (shared, key, decision) = (self.clone(), key.clone(), *decision);
         let mut refund = Box::pin(async move {
@@ -163,12 +168,24 @@ impl SharedLimited {
                 _ => shared.0.limiter.refund(&key, &decision).await,
             }
         });
-        if refund.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
-            match tokio::runtime::Handle::try_current() {
-                Ok(runtime) => drop(runtime.spawn(refund)),
-                Err(_) => self.0.warned_of_runtime.warn(NO_RUNTIME),
-            }
+        if refund.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready() {
+            return None;
         }
+        match (tokio::runtime::Handle::try_current(), self.has_lockout()) {
+            (Ok(runtime), true) => {
+                // As a task, it also finishes if the response is dropped.
+                let task = runtime.spawn(refund);
+                return Some(Box::pin(async { drop(task.await) }));
+            }
+            (Err(_), true) => return Some(refund),
+            (Ok(runtime), false) => drop(runtime.spawn(refund)),
+            (Err(_), false) => self.0.warned_of_runtime.warn(NO_RUNTIME),
+        }
+        None
+    }
+
+    fn has_lockout(&self) -> bool {
+        matches!(self.member(), Some(Member::Stored(store)) if store.settings().lockout_ms.is_some())
     }
 }
 

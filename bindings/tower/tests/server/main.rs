@@ -2,6 +2,7 @@
 
 mod keys;
 mod limits;
+mod lockouts;
 mod nesting;
 mod no_logger;
 mod outcomes;
