@@ -52,6 +52,12 @@ for (const [name, rateLimit, start, options] of [
     });
   }
 
+  test(`${name}: a skipped limit after a soft one sends no Retry-After`, async (context) => {
+    const app = await start(context, soft(), rateLimit(HARD, { key, skip: () => true }));
+    await app.ask("/200");
+    assert.equal((await app.ask("/200")).headers["retry-after"], undefined);
+  });
+
   test(`${name}: a denial after a soft limit rolls back the limit before it`, async (context) => {
     const site = new Limiter("sliding 9/day");
     const app = await start(context, rateLimit(site, { key }), soft(), rateLimit(HARD, login));

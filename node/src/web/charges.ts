@@ -36,10 +36,10 @@ export interface Charge {
   readonly taken: Taken | null;
   /**
    * A checked request is `held`, and one that costs 0 is `free`. If `refundIf` has `refunded` it, the handler can still
-   * settle it. It is `closed` for good by the handler's first `settle` or `refund`, by `reset`, by its own denial and by
-   * a rollback, and at once if it is not checked.
+   * settle it. It is `closed` for good by the handler's first `settle` or `refund`, by `reset` and by a rollback, and
+   * at once if it is not checked. A `denied` one becomes `held` only if a soft limit lets the request through.
    */
-  state: "held" | "free" | "refunded" | "closed";
+  state: "held" | "free" | "refunded" | "denied" | "closed";
   /** Whether `refundIf` has seen the status, or must not see it. */
   isSeen?: true;
   /** The handler's `settle` or `refund`, if it is async. */
@@ -181,7 +181,8 @@ export class Charges {
 
   /** Settles the charges of a limit at `cost`, or refunds them if that is `null`. Returns the calls in flight. */
   correct(owner: object, cost: number | null): unknown[] {
-    const open = this.all.filter(({ limit, state }) => state !== "closed" && limit.owners.includes(owner));
+    const open = this.all.filter(({ limit, state }) => state !== "closed" && state !== "denied" &&
+      limit.owners.includes(owner));
     return open.map((charge) => {
       const call = this.#correction(charge, cost);
       charge.state = "closed";

@@ -108,9 +108,11 @@ export function rateLimit(
       if (error && error !== "route" && error !== "router") return next(error);
       waive();
       if (!response.headersSent) {
+        const wait = response.getHeader("retry-after");
         setHeaders(charges, response);
         // After `next("route")`, the next route may be the one that writes the denial.
         if (!error) response.status(before).removeHeader("retry-after");
+        else if (wait !== undefined) response.setHeader("retry-after", wait);
       }
       next(error);
     });

@@ -113,7 +113,6 @@ async function deny(context: Context, next: Next, denial: Denial<HonoOptions>, c
     if ("setsStatus" in onDenied) {
       own = await (onDenied as Responder)(context, decision, refusal.status, () => {
         waive();
-        charges.fields = charges.fields.filter(([name]) => name !== "retry-after");
         return next();
       });
       if (context.finalized && !isResponse(own)) return;

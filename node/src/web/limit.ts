@@ -23,6 +23,9 @@ export type Denial<O extends { readonly onDenied?: unknown }> = {
   | { readonly decision: null; readonly onDenied: undefined; readonly waive?: undefined }
 );
 
+/** Marks an allowed decision that says nothing about its key, so that the `ratelimit` header omits it. */
+const FAILED_OPEN = { degraded: true, decidedBy: "nobody", remaining: 0, resetAfterMs: 0 };
+
 const warnProcess = warnOnce();
 
 /** One limiter with the options of a middleware. */
@@ -134,7 +137,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
       if (onDenied === undefined || !this.#platform.canWaive) charges.rollBack();
     }
     const taken = { request, context, key, decision };
-    const charge: Charge = { limit, terms: this.terms, key, decision, taken, state: decision.allowed || dryRun ? "held" : "closed" };
+    const charge: Charge = { limit, terms: this.terms, key, decision, taken, state: decision.allowed || dryRun ? "held" : "denied" };
     charges.add(charge);
     if (this.refundIf !== undefined) charges.hasRefunds = true;
     this.publish(taken);
@@ -154,9 +157,12 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   #waive(request: R, charge: Charge, denial: Decision): void {
     const charges = this.#charges(request);
     charges.reopen();
+    // As in a dry run, the work runs, so the handler can settle its cost.
+    if (charge.state === "denied") charge.state = "held";
+    // The headers are those of an allowed request, whether this limit or an inner one computes them.
+    const isUnknown = denial.kind === "saturated" || denial.decidedBy === "nobody";
+    charge.decision = { ...denial, ...(isUnknown && FAILED_OPEN), allowed: true, kind: "allowed", retryAfterMs: 0 } as Decision;
     this.#respond(request, charges);
-    // An inner limit would otherwise respond with this denial.
-    charge.decision = { ...denial, allowed: true, kind: "allowed", retryAfterMs: 0 } as Decision;
   }
 
   /** Computes the headers for all limits so far, and returns the default response if one of them denied. */
