@@ -73,7 +73,8 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         throttled.view = view
         # The framework calls every throttle, even after one has denied the request, and reports the longest wait.
         if exchange.denial is not None:
-            self._wait = self._preview(throttled, is_default)
+            # If waiting never helps with the first denial, a later wait would promise too much.
+            self._wait = wait_of(exchange.denial) and self._preview(throttled, is_default)
             return False
         denial = run(self._limit.decide(throttled, exchange, is_default))
         if denial is None:

@@ -167,6 +167,18 @@ def test_retry_after_is_the_longest_wait_of_the_spent_throttles(foreign_wait, lo
     assert limits[2].limiter.remaining("192.0.2.1") == 1
 
 
+def test_a_spent_throttle_adds_no_wait_to_a_denial_that_waiting_cannot_end():
+    spent = RateLimit("1/hour", name="spent", clock=ManualClock())
+    assert spent.limiter.check("192.0.2.1")
+
+    class Page(views.APIView):
+        throttle_classes = (RateLimit("0/hour").drf, spent.drf)
+
+    with django_site("wsgi", [path("", Page.as_view())]) as app:
+        denial = call(app)
+    assert (denial.status, dict(denial.headers).get("retry-after")) == (429, None)
+
+
 PROJECT = """
 import django
 from django.conf import settings
