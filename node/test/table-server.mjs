@@ -1,4 +1,5 @@
 // A server for tests/web: node table-server.mjs NAME, with the routes in the file that ROUTES names.
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Limiter, ManualClock, RateLimited, pacedFetch, shared } from "ratelimit-rs";
@@ -59,7 +60,7 @@ const WORDS = {
   cost: { function: (request) => Number(header(request, "x-cost")) },
   skip: { function: (request) => header(request, "x-skip") !== undefined },
   refund_if: { success: (status) => status < 400, failure: [[500, 599]], always: () => true, throws: fail },
-  on_denied: { body: answering(), status: answering(418), retry: answeringWithWait },
+  on_denied: { body: answering(), status: answering(418), retry: answeringWithWait, next: (...given) => given[3]() },
 };
 
 /** Makes the limit a function that returns a view of one limiter. */
@@ -85,6 +86,8 @@ function limitOf({ plan, ...given }) {
   const { limit, ...members } = given.limiter ? onLimiter(given) : plan ? byPlan(given) : given;
   const camelCased = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
   const options = Object.entries(members).map(([name, value]) => [camelCased(name), WORDS[name]?.[value] ?? value]);
+  // Hono passes `next` only to `handler`.
+  if (entry === "hono" && members.on_denied === "next") options.push(["onDenied", undefined], ["handler", (_, next) => next()]);
   return [limit, Object.fromEntries(options)];
 }
 
@@ -102,21 +105,37 @@ async function makeCalls(request, limits, name) {
 
 /** What is left to do for the handlers that have outlasted their timeout. */
 const stalled = [];
+/** For the request whose client leaves: promises of the disconnect, and of the calls after it. */
+const leaving = {};
 
 async function answer(_, request, limits) {
   await makeCalls(request, limits, "x-calls");
   const status = Number(header(request, "x-status") ?? 200);
   const body = `remaining=${api.decisions(request).map(({ remaining }) => remaining)}`;
   const makeLaterCalls = () => makeCalls(request, limits, "x-later-calls");
+  const end = header(request, "x-end");
   async function* parts() {
     yield Buffer.from(body);
     await nextTurn(); // A stream is read ahead, before its response has started.
-    await makeLaterCalls();
+    await (end === "abort" ? leaving.calls : makeLaterCalls());
   }
-  const end = header(request, "x-end");
   if (end === "throw") fail();
   if (end === "timeout") stalled.push(makeLaterCalls);
-  return { status: end === "timeout" ? 504 : status, body: end === "stream" ? parts : body };
+  if (end === "disconnect" || end === "abort") leaving.calls = leaving.closed.then(makeLaterCalls);
+  if (end === "disconnect") {
+    console.log("handler waits");
+    await leaving.calls;
+  }
+  return { status: end === "timeout" ? 504 : status, body: end === "stream" || end === "abort" ? parts : body };
+}
+
+async function reportEnd({ headers }, response) {
+  if (!["disconnect", "abort"].includes(headers["x-end"])) return;
+  leaving.closed = once(response, "close");
+  await leaving.closed;
+  await leaving.calls;
+  await nextTurn();
+  console.log("request ended");
 }
 
 async function usage(_, request) {
@@ -131,4 +150,5 @@ const server = await serve(api, [
   { path: "/usage", limits: [], answer: usage },
   ...routes.map(({ path, limits }) => ({ path, limits: limits.map(limitOf), answer })),
 ]);
+server.prependListener("request", reportEnd);
 console.log(`listening on ${server.address().port}`);

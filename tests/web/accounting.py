@@ -10,8 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from application import INNER_POLICY, KEYS, LOCKOUT_MS, Application, Counters, Request
+from application import INNER_POLICY, KEYS, LOCKOUT_MS, Application, Counters, Limit, Request
 from frameworks import ROOT
+from server import NO_RESPONSE
 
 sys.path.append(str(ROOT / "tests/reference"))
 reference, policy_text = importlib.import_module("model"), importlib.import_module("policy_text")
@@ -50,7 +51,9 @@ class Charge:
     is_free: bool = False
     is_refunded: bool = False
     is_corrected: bool = False
-    """Whether the handler has settled or refunded it."""
+    """Whether the handler has settled, refunded or reset it."""
+    is_waived: bool = False
+    """Whether a soft limit has denied the request, and let it through."""
 
     @property
     def is_allowed(self) -> bool:
@@ -93,7 +96,7 @@ class Model:
         for index, limit in enumerate(self.application.limits):
             charge = self._charge_of(index, charges)
             charges.append(charge)
-            if limit.can_skip and request.is_skipped:
+            if not applies(limit, request):
                 continue
             charge.key = request.user if limit.by_user else KEYS[0]
             cost = limit.cost or request.cost
@@ -106,14 +109,29 @@ class Model:
             if limit.dry_run:
                 self.dry_runs.add(charge.name)
                 continue
+            if limit.is_soft and charge.key is not None:
+                charge.is_waived = True
+                continue
             for outer in charges[:-1]:
                 if outer.decision and outer.is_allowed and outer.has_counted:
                     self._settle(outer, 0)
                     outer.decision["remaining"] = min(
                         outer.permits, outer.decision["remaining"] + outer.decision["cost"]
                     )
-            return Outcome(429 if charge.key else 403, headers_of(charges))
+            headers = headers_of(charges)
+            if "longest_wait" in self.traits and "retry-after" in headers:
+                inner = (self._wait_s(later, request) for later in range(index + 1, len(self.application.limits)))
+                headers["retry-after"] = str(max([int(headers["retry-after"]), *inner]))
+            return Outcome(429 if charge.key else 403, headers)
         return None
+
+    def _wait_s(self, index: int, request: Request) -> int:
+        """Returns the wait that a limit would ask of a request, or 0."""
+        limit, charge = self.application.limits[index], self._charge_of(index, [])
+        charge.key, cost = request.user if limit.by_user else KEYS[0], limit.cost or request.cost
+        if limit.dry_run or not applies(limit, request) or charge.key is None or cost == 0:
+            return 0
+        return math.ceil(int(self._check(charge, cost, takes=False).get("retry_after_ms") or 0) / 1000)
 
     def _charge_of(self, index: int, outer: Sequence[Charge]) -> Charge:
         limit = self.application.limits[index]
@@ -136,16 +154,19 @@ class Model:
                 break
         if has_thrown and "sees_errors" not in self.traits:
             return Outcome(500, {})
-        status = 500 if has_thrown else 504 if request.end == "timeout" else request.status
-        outcome = Outcome(status, headers_of(charges))
-        later_calls = request.later_calls if request.end in ("stream", "timeout") and not has_thrown else ()
-        if request.end == "stream" and "refunds_at_end" in self.traits:
+        end, later_calls = ("throw", ()) if has_thrown else (request.end, request.later_calls)
+        status = {"throw": 500, "timeout": 504, "cancel": 504}.get(end, request.status)
+        outcome = Outcome(NO_RESPONSE, {}) if end == "disconnect" else Outcome(status, headers_of(charges))
+        if end == "cancel" or (end == "disconnect" and "outlives_client" not in self.traits):
             self._call_all(later_calls, charges)
-            later_calls = ()
+            return Outcome(outcome.status, {})
+        if end == "disconnect" or (end == "stream" and "refunds_at_end" in self.traits):
+            self._call_all(later_calls, charges)
         for charge, limit in zip(charges, self.application.limits, strict=False):
             if status in REFUNDED[limit.refund_if] and not charge.is_corrected:
                 self._refund(charge)
-        self._call_all(later_calls, charges)
+        if end in ("timeout", "abort") or (end == "stream" and "refunds_at_end" not in self.traits):
+            self._call_all(later_calls, charges)
         return outcome
 
     def _call_all(self, calls: Sequence[str], charges: list[Charge]) -> None:
@@ -165,6 +186,11 @@ class Model:
                 if not inner.is_allowed:
                     return Outcome(429, headers_of([*charges, inner]))
                 charges.append(inner)
+            case ["reset", index]:
+                charge = charges[int(index)]
+                charge.is_corrected = True
+                if charge.key is not None:
+                    charge.limiter.reset({"text": charge.key})
             case [_, index, *cost]:
                 charge = charges[int(index)]
                 if charge.is_corrected:
@@ -176,13 +202,13 @@ class Model:
                     self._refund(charge)
         return None
 
-    def _check(self, charge: Charge, cost: int) -> Decision:
+    def _check(self, charge: Charge, cost: int, takes: bool = True) -> Decision:
         now_ms, store = self._now(charge.counters), charge.counters.store
         decision: Decision
         if store in ("allow", "deny") and cost <= charge.permits:
             decision = {"kind": "allowed" if store == "allow" else "denied", "retry_after_ms": 1000, "is_unknown": True}
         else:
-            decision = charge.limiter.check({"text": charge.key}, now_ms, cost)
+            decision = (charge.limiter.check if takes else charge.limiter.peek)({"text": charge.key}, now_ms, cost)
         return decision
 
     def _settle(self, charge: Charge, cost: int) -> None:
@@ -217,17 +243,23 @@ class Model:
         return 0 if counters.store else self.clock_ms
 
 
+def applies(limit: Limit, request: Request) -> bool:
+    methods = {method.upper() for method in limit.methods} or {request.method}
+    has_method = request.method in methods or (request.method == "HEAD" and "GET" in methods)
+    return has_method and not (limit.can_skip and request.is_skipped)
+
+
 def headers_of(charges: Sequence[Charge]) -> dict[str, str]:
     shown = [(charge, charge.decision) for charge in charges if charge.decision and not charge.is_dry]
     policies, items, wait_s = [], [], None
     for charge, decision in shown:
         window_s = 3600 * (charge.permits if charge.counters.is_bucket else 1)
         policies.append(f'"{charge.name}";q={charge.permits};w={window_s}')
-        wait_ms = decision.get("reset_after_ms" if charge.is_allowed else "retry_after_ms")
+        wait_ms = decision.get("reset_after_ms" if charge.is_allowed or charge.is_waived else "retry_after_ms")
         wait_s = None if wait_ms is None else math.ceil(wait_ms / 1000)
         if charge.has_counted:
             left, (w, t) = decision["remaining"], ("", "") if wait_s is None else (f";w={wait_s}", f";t={wait_s}")
             items.append(f'"{charge.name}";a={left}{w};r={left}{t}')
-    has_wait = shown and not shown[-1][0].is_allowed and wait_s is not None
+    has_wait = shown and not (shown[-1][0].is_allowed or shown[-1][0].is_waived) and wait_s is not None
     headers = {"ratelimit-policy": policies, "ratelimit": items, "retry-after": [str(wait_s)] if has_wait else []}
     return {name: ", ".join(values) for name, values in headers.items() if values}

@@ -51,20 +51,24 @@ class Limit:
     refund_if: Literal["", "success", "failure", "always"] = ""
     by_user: bool = False
     """Whether the key is the request's user, and a request without one is denied. Otherwise it is always `ada`."""
+    methods: tuple[str, ...] = ()
+    is_soft: bool = False
+    """Whether its denial handler lets the request through."""
 
 
 @dataclass(frozen=True)
 class Request:
     """A request, and what the handler does with it. README.md lists the calls."""
 
+    method: str = "GET"
     user: str | None = KEYS[0]
     cost: int = 1
     is_skipped: bool = False
     calls: tuple[str, ...] = ()
-    end: Literal["respond", "throw", "stream", "timeout"] = "respond"
+    end: Literal["respond", "throw", "stream", "timeout", "cancel", "disconnect", "abort"] = "respond"
     status: int = 200
     later_calls: tuple[str, ...] = ()
-    """The calls during a stream, or after a timeout."""
+    """The calls during a stream, or after a timeout, a cancellation or a disconnect."""
 
     def lines(self) -> list[str]:
         headers = {
@@ -119,6 +123,8 @@ class Application:
             "skip": limit.can_skip and "function",
             "refund_if": limit.refund_if,
             "key": "function" if limit.by_user else "header",
+            "methods": limit.methods,
+            "on_denied": limit.is_soft and "next",
             "on_missing_key": "deny",
         }
         return {name: value for name, value in options.items() if value}

@@ -23,14 +23,20 @@ class Framework(NamedTuple):
 
     - `joins_lines`: the server joins the lines of a header before a middleware sees them.
     - `writes_refusals`: without `on_denied` the framework writes the body of a refusal, as JSON with a `detail`.
-    - `cannot_settle`: a handler cannot settle or refund its request, so the server ignores the header `x-calls`.
+    - `cannot_settle`: a handler cannot settle, refund or reset its request, so the server ignores the header `x-calls`.
     - `sees_errors`: if the handler throws, the 500 has the rate limit headers, and `refund_if` sees it.
     - `denials_are_errors`: a denial that the handler throws is an error like any other, and does not become a 429.
     - `panics_escape`: a dry run does not catch the panic of a function.
     - `refunds_at_end`: `refund_if` runs when the response has ended, not when it starts.
+    - `longest_wait`: `Retry-After` also covers the spent limits inside the one that denies.
+    - `outlives_client`: a disconnect does not end the request, so `refund_if` sees the response that nobody gets.
 
-    Two traits only tell the generator what to send:
+    Other traits only tell the generator what to send:
 
+    - `has_next`: the handler of a denial can let the request through.
+    - `no_methods`: the middleware lacks the option `methods`.
+    - `can_cancel`: an outer middleware can cancel the limits together with the handler. Django does so on a disconnect.
+    - `misses_disconnects`: the server does not tell a running handler that its client has left.
     - `has_decorators`: a limit can decorate a function that the handler calls.
     - `slow_timeouts`: the server looks for timeouts once a second, so few requests have one.
     """
@@ -62,27 +68,28 @@ def tomcat(folder: Path) -> Command:
 
 
 FLASK_OR_DJANGO = ("sees_errors", "has_decorators")
+ON_WSGI = (*FLASK_OR_DJANGO, "joins_lines", "outlives_client")
 ON_NODE_RESPONSE = ("sees_errors", "refunds_at_end")
 
 FRAMEWORKS = {
     # Python
-    "starlette": python("starlette"),
-    "fastapi": python("fastapi"),
-    "flask": python("flask", *FLASK_OR_DJANGO, "joins_lines"),
-    "django-wsgi": python("django-wsgi", *FLASK_OR_DJANGO, "joins_lines"),
+    "starlette": python("starlette", "outlives_client", "can_cancel"),
+    "fastapi": python("fastapi", "outlives_client", "can_cancel"),
+    "flask": python("flask", *ON_WSGI),
+    "django-wsgi": python("django-wsgi", *ON_WSGI),
     "django-asgi": python("django-asgi", *FLASK_OR_DJANGO),
-    "drf": python("drf", *FLASK_OR_DJANGO, "joins_lines", "writes_refusals"),
+    "drf": python("drf", *ON_WSGI, "writes_refusals", "longest_wait"),
     # JavaScript
-    "express": node("express", *ON_NODE_RESPONSE),
+    "express": node("express", *ON_NODE_RESPONSE, "has_next"),
     "fastify": node("fastify", *ON_NODE_RESPONSE),
-    "hono": node("hono", "sees_errors"),
-    "express4": node("express4", *ON_NODE_RESPONSE),
+    "hono": node("hono", "sees_errors", "outlives_client", "has_next"),
+    "express4": node("express4", *ON_NODE_RESPONSE, "has_next"),
     "koa": node("koa", *ON_NODE_RESPONSE),
-    "fetch": node("fetch", "joins_lines"),
+    "fetch": node("fetch", "joins_lines", "outlives_client"),
     "nest": node("nest", *ON_NODE_RESPONSE),
     "nest-fastify": node("nest-fastify", *ON_NODE_RESPONSE),
     # Rust, Go and Java
-    "axum": Framework(lambda _: [AXUM], ["cannot_settle", "panics_escape"]),
-    "go": Framework(go, ["cannot_settle"]),
-    "tomcat": Framework(tomcat, ["cannot_settle", "slow_timeouts"]),
+    "axum": Framework(lambda _: [AXUM], ["cannot_settle", "no_methods", "panics_escape", "can_cancel"]),
+    "go": Framework(go, ["cannot_settle", "no_methods"]),
+    "tomcat": Framework(tomcat, ["cannot_settle", "no_methods", "slow_timeouts", "misses_disconnects"]),
 }

@@ -9,6 +9,7 @@ from application import KEYS, Application, Counters, Limit, Request
 
 REQUESTS = 8
 """Per application."""
+METHODS = [("get",), ("POST",), ("GET", "Post"), ("HEAD", "PUT")]
 
 
 def generate(seed: int, traits: Sequence[str]) -> Application:
@@ -18,33 +19,37 @@ def generate(seed: int, traits: Sequence[str]) -> Application:
     limits: list[Limit] = []
     for _ in range(dice.randint(1, 3)):
         if counters and dice.random() < 0.4:
-            limits.append(limit_on(dice, counters, dice.randrange(len(counters))))
+            limits.append(limit_on(dice, counters, dice.randrange(len(counters)), traits))
             continue
         store: Any = dice.choice(["", "", "", "", "memory", "memory", "allow", "deny", "local", "local"])
         counters.append(Counters(dice.choice([2, 5, 9, 20]), dice.random() < 0.4, store, dice.random() < 0.2))
         if store or dice.random() < 0.7:
-            limits.append(limit_on(dice, counters, len(counters) - 1))
+            limits.append(limit_on(dice, counters, len(counters) - 1, traits))
         else:
             limits.append(Limit(len(counters) - 1, is_named=False, dry_run=dice.random() < 0.3))
     # Fastify finds an outer limit by its name.
     targets = [index for index, limit in enumerate(limits) if limit.is_named or index == len(limits) - 1]
     calls = [f"settle {index} {cost}" for index in targets for cost in (0, 0, 1, 3, 7)]
     calls += [f"refund {index}" for index in targets if counters[limits[index].counters].refunds_exactly]
+    calls += [f"reset {index}" for index in targets]
     calls += ["wait 1800000"] * 2 * len(targets)
     requests = [request_to(dice, calls, traits) for _ in range(REQUESTS)]
     return Application(tuple(counters), tuple(limits), tuple(requests))
 
 
-def limit_on(dice: Random, counters: Sequence[Counters], index: int) -> Limit:
+def limit_on(dice: Random, counters: Sequence[Counters], index: int, traits: Sequence[str]) -> Limit:
     refund_if: Any = dice.choice(["", "", "success", "failure", "always"]) if counters[index].refunds_exactly else ""
+    dry_run = dice.random() < 0.2
     return Limit(
         index,
         view=dice.choice([1, 4, 12]) if not counters[index].is_bucket and dice.random() < 0.3 else None,
-        dry_run=dice.random() < 0.2,
+        dry_run=dry_run,
         cost=dice.choice([1, 1, 2, None, None]),
         can_skip=dice.random() < 0.2,
         refund_if=refund_if,
         by_user=dice.random() < 0.2,
+        methods=dice.choice(METHODS) if "no_methods" not in traits and dice.random() < 0.2 else (),
+        is_soft="has_next" in traits and not dry_run and dice.random() < 0.4,
     )
 
 
@@ -58,16 +63,27 @@ def request_to(dice: Random, possible_calls: Sequence[str], traits: Sequence[str
     if can_settle and dice.random() < 0.3:
         inner = dice.choice(["guard", "function", "view"] if "has_decorators" in traits else ["guard"])
         calls.insert(dice.randint(0, len(calls)), inner + dice.choice(["", " caught"]))
-    ends = {"respond": 60, "throw": 10, "stream": 20 * can_settle, "timeout": 1 if "slow_timeouts" in traits else 10}
+    can_leave = "misses_disconnects" not in traits
+    ends = {
+        "respond": 50,
+        "throw": 10,
+        "stream": 15 * can_settle,
+        "timeout": 1 if "slow_timeouts" in traits else 10,
+        "cancel": 20 * ("can_cancel" in traits),
+        "disconnect": 8 * can_leave,
+        "abort": 8 * can_leave * can_settle,
+    }
     end: Any = dice.choices(list(ends), list(ends.values()))[0]
     return Request(
+        # Not every server runs the stream of a response to HEAD.
+        method=dice.choice(["GET", "POST"] if end in ("stream", "abort") else ["GET", "POST", "HEAD"]),
         user=dice.choice([KEYS[0], KEYS[0], *KEYS, None]),
         cost=dice.choice([0, 1, 1, 2, 3]),
         is_skipped=dice.random() < 0.3,
         calls=tuple(calls),
         end=end,
         status=dice.choice([200, 200, 401, 429, 500]),
-        later_calls=tuple(corrections()) if end in ("stream", "timeout") else (),
+        later_calls=() if end in ("respond", "throw") else tuple(corrections()),
     )
 
 
@@ -102,7 +118,7 @@ def without_limit(application: Application, index: int) -> Application:
     def renumbered(calls: tuple[str, ...]) -> Iterator[str]:
         for call in calls:
             method, *numbers = call.split()
-            if method not in ("settle", "refund") or int(numbers[0]) < index:
+            if method not in ("settle", "refund", "reset") or int(numbers[0]) < index:
                 yield call
             elif int(numbers[0]) > index:
                 yield " ".join([method, str(int(numbers[0]) - 1), *numbers[1:]])

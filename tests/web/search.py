@@ -15,7 +15,7 @@ from server import Server, serve
 PER_SERVER = 250
 """Some frameworks search their routes one by one."""
 WARNING = re.compile(r"\b(zero_estimate|shared_counters|refund_failed|duplicate_policy_name|ignored_option): ")
-DRY_RUN = re.compile(r'\bdry_run: .*"(.*)".* GET /?(\S+)')
+DRY_RUN = re.compile(r'\bdry_run: .*"(.*)".* (?:GET|HEAD|POST) /?(\S+)')
 EVERY_PATH = ("*", "{*path}")
 """Nest's servers have one route with such a pattern."""
 WAIT = re.compile(r"(?<=;[wt]=)\d+|^\d+$")
@@ -42,7 +42,8 @@ def compare(server: Server, application: Application, traits: Sequence[str]) -> 
     logged: list[str] = []
     server.new_output()
     for number, request in enumerate(application.requests):
-        response = server.send(f"/{application.name}", request.lines())
+        send = server.send_and_leave if request.end in ("disconnect", "abort") else server.send
+        response = send(f"/{application.name}", request.lines(), request.method)
         usage = server.send("/usage", [f"x-limiters: {' '.join(application.readable_limiters().values())}"]).body
         written = server.new_output()
         logged += [

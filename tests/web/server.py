@@ -4,12 +4,13 @@ import http.client
 import json
 import os
 import re
+import select
 import socketserver
 import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import NamedTuple
@@ -21,6 +22,8 @@ Route = Mapping[str, object]
 
 BROKEN_STORE = "BROKEN_STORE"
 """Stands for the URL of a store that hangs up."""
+NO_RESPONSE = 0
+"""The status of a request whose client has left before the response."""
 TIMEOUT_S = 120
 LIMIT_HEADER = re.compile(r"(x-)?ratelimit|retry-after")
 
@@ -38,24 +41,58 @@ class Server:
         self._port, self._output, self._read = port, output, 0
 
     def send(self, path: str, lines: Sequence[str] = (), method: str = "GET") -> Response:
+        with self._request(path, lines, method) as connection:
+            response = connection.getresponse()
+            return response_of(response, response.read().decode())
+
+    def send_and_leave(self, path: str, lines: Sequence[str], method: str) -> Response:
+        """Disconnects once the handler waits for that or the response starts, and lets the server end the request."""
+        result = Response(NO_RESPONSE, [], "", "")
+        with self._request(path, lines, method) as connection:
+
+            def has_responded() -> bool:
+                return bool(select.select([connection.sock], [], [], 0)[0])
+
+            self._wait_until(lambda: has_responded() or b"handler waits" in self._unread())
+            if has_responded():
+                with connection.getresponse() as response:
+                    result = response_of(response, "")
+        self._wait_until(lambda: b"request ended" in self._unread())
+        return result
+
+    def new_output(self) -> str:
+        """Returns what the server has written since the last call."""
+        written = self._unread()
+        self._read += len(written)
+        return written.decode(errors="replace")
+
+    @contextmanager
+    def _request(self, path: str, lines: Sequence[str], method: str) -> Iterator[http.client.HTTPConnection]:
         pairs = [line.split(":", 1) for line in lines]
         with closing(http.client.HTTPConnection("127.0.0.1", self._port, timeout=TIMEOUT_S)) as connection:
             connection.putrequest(method, path, skip_host=any(name == "host" for name, _ in pairs))
             for name, value in pairs:
                 connection.putheader(name, value.removeprefix(" "))
             connection.endheaders()
-            response = connection.getresponse()
-            headers = sorted((name.lower(), value) for name, value in response.getheaders())
-            ours = [(name, value) for name, value in headers if LIMIT_HEADER.match(name)]
-            return Response(response.status, ours, response.getheader("content-type", ""), response.read().decode())
+            yield connection
 
-    def new_output(self) -> str:
-        """Returns what the server has written since the last call."""
+    def _unread(self) -> bytes:
         with self._output.open("rb") as file:
             file.seek(self._read)
-            written = file.read()
-        self._read += len(written)
-        return written.decode(errors="replace")
+            return file.read()
+
+    def _wait_until(self, condition: Callable[[], bool]) -> None:
+        deadline = time.monotonic() + TIMEOUT_S
+        while not condition():
+            if time.monotonic() > deadline:
+                raise TimeoutError(f"a request is stuck:\n{self.new_output()}")
+            time.sleep(0.0005)
+
+
+def response_of(response: http.client.HTTPResponse, body: str) -> Response:
+    headers = sorted((name.lower(), value) for name, value in response.getheaders())
+    ours = [(name, value) for name, value in headers if LIMIT_HEADER.match(name)]
+    return Response(response.status, ours, response.getheader("content-type", ""), body)
 
 
 @contextmanager

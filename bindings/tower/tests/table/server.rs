@@ -19,9 +19,13 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
+use tokio::sync::Notify;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 type Limiters = HashMap<String, Handle>;
+
+/// Notified by a handler that waits to be cancelled.
+static CANCEL: Notify = Notify::const_new();
 
 #[tokio::main]
 async fn main() -> Result<()> {
@@ -40,7 +44,7 @@ async fn main() -> Result<()> {
     let app = app.route("/usage", any(usage).with_state(Arc::new(limiters)));
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     println!("listening on {}", listener.local_addr()?.port());
-    let service = app.layer(from_fn(recover)).into_make_service_with_connect_info::<SocketAddr>();
+    let service = app.layer(from_fn(supervise)).into_make_service_with_connect_info::<SocketAddr>();
     Ok(axum::serve(listener, service).await?)
 }
 
@@ -135,6 +139,14 @@ async fn answer(headers: HeaderMap, extensions: Extensions) -> (StatusCode, Stri
     match header::<String>(&headers, "x-end").as_deref() {
         Some("throw") => panic!("broken"),
         Some("timeout") => std::future::pending().await,
+        Some("cancel") => {
+            CANCEL.notify_one();
+            std::future::pending().await
+        }
+        Some("disconnect") => {
+            println!("handler waits");
+            std::future::pending().await
+        }
         _ => {}
     }
     let remaining: Vec<_> = decisions(&extensions).iter().map(|decision| decision.remaining.to_string()).collect();
@@ -153,6 +165,9 @@ async fn usage(State(limiters): State<Arc<Limiters>>, headers: HeaderMap) -> Str
 
 /// A timeout inside the limits. One outside would drop them together with the handler.
 async fn time_out(request: Request, next: Next) -> Response {
+    if request.headers().get("x-end").is_none_or(|end| end != "timeout") {
+        return next.run(request).await;
+    }
     let response = tokio::time::timeout(Duration::from_millis(1), next.run(request)).await;
     response.unwrap_or_else(|_| StatusCode::GATEWAY_TIMEOUT.into_response())
 }
@@ -169,6 +184,30 @@ impl log::Log for Logger {
     }
 
     fn flush(&self) {}
+}
+
+/// Prints the end of a request, also if hyper drops it.
+struct EndReporter;
+
+impl Drop for EndReporter {
+    fn drop(&mut self) {
+        println!("request ended");
+    }
+}
+
+/// Runs outside the limits, which a cancellation or a disconnect drops together with the handler.
+async fn supervise(request: Request, next: Next) -> Response {
+    match header::<String>(request.headers(), "x-end").as_deref() {
+        Some("cancel") => tokio::select! {
+            response = next.run(request) => response,
+            () = CANCEL.notified() => StatusCode::GATEWAY_TIMEOUT.into_response(),
+        },
+        Some("disconnect") => {
+            let _reporter = EndReporter;
+            next.run(request).await
+        }
+        _ => recover(request, next).await,
+    }
 }
 
 /// Answers a panic with 500. axum alone closes the connection.

@@ -128,6 +128,9 @@ func answer(w http.ResponseWriter, r *http.Request) {
 	switch r.Header.Get("x-end") {
 	case "throw":
 		panic("broken")
+	case "disconnect":
+		fmt.Println("handler waits")
+		<-r.Context().Done()
 	case "timeout":
 		<-r.Context().Done()
 		w.WriteHeader(http.StatusGatewayTimeout)
@@ -177,6 +180,16 @@ func recovering(next http.Handler) http.HandlerFunc {
 	}
 }
 
+// reporting prints the end of a request whose client leaves.
+func reporting(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(w, r)
+		if r.Header.Get("x-end") == "disconnect" {
+			fmt.Println("request ended")
+		}
+	}
+}
+
 func must[T any](result T, err error) T {
 	if err != nil {
 		log.Fatal(err)
@@ -198,7 +211,7 @@ func main() {
 			limiter := route.Limits[i].limiter()
 			handler = must(web.New(limiter, route.Limits[i].options(limiter))).Handler(handler)
 		}
-		http.Handle(route.Path, recovering(timing(handler)))
+		http.Handle(route.Path, reporting(recovering(timing(handler))))
 	}
 	http.HandleFunc("/usage", usage)
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))

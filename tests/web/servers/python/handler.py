@@ -2,11 +2,12 @@
 
 import json
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from interruptions import wait_in_task, wait_in_thread
 from ratelimit import Limiter, ManualClock, shared
 from ratelimit.web import RateLimit, RateLimited, by_header, by_ip, decisions
 
@@ -75,7 +76,7 @@ def routes(respond: Respond, decorator: Any = None) -> list[tuple[str, list[Rate
             given["limit"] = by_plan(limiter, given.pop("view")) if "view" in given else limiter
         elif given.pop("plan", None):
             given["limit"] = by_plan(Limiter(given["limit"], lockout_ms=given.pop("lockout_ms", None)))
-        return RateLimit(**{name: words.get(name, {}).get(value, value) for name, value in given.items()})
+        return RateLimit(**{name: words.get(name, {}).get(str(value), value) for name, value in given.items()})
 
     def is_right(_: Any) -> bool:
         return False
@@ -114,20 +115,59 @@ def make_calls(request: Any, header: str) -> Any:
 
 
 def answer(request: Any, respond: Respond, stream: Respond) -> Any:
+    """The handler under WSGI."""
     if (denial := make_calls(request, "x-calls")) is not None:
         return denial
-    body = "remaining=" + ",".join(str(decision.remaining) for decision in decisions(request))
-    status = int(request.headers.get("x-status", 200))
 
-    def parts() -> Iterator[str]:
+    def finish() -> None:
+        wait_in_thread(request.environ)
+        make_calls(request, "x-later-calls")
+
+    def parts(body: str) -> Iterator[str]:
+        try:
+            yield body
+        finally:
+            finish()
+
+    if request.headers.get("x-end") == "disconnect":
+        finish()
+    return response_to(request, respond, lambda body, status: stream(parts(body), status))
+
+
+async def answer_async(request: Any, respond: Respond, stream: Respond, is_django: bool = False) -> Any:
+    """The handler under ASGI."""
+    if (denial := make_calls(request, "x-calls")) is not None:
+        return denial
+    end = request.headers.get("x-end")
+
+    async def finish() -> None:
+        try:
+            await wait_in_task(request.scope, end, cancels_on_disconnect=is_django)
+        finally:
+            make_calls(request, "x-later-calls")
+
+    async def parts(body: str) -> AsyncIterator[str]:
+        yield body
+        await finish()
+
+    def parts_in_thread(body: str) -> Iterator[str]:
         yield body
         make_calls(request, "x-later-calls")
 
+    if end in ("disconnect", "cancel"):
+        await finish()
+    chosen = parts if is_django or end == "abort" else parts_in_thread
+    return response_to(request, respond, lambda body, status: stream(chosen(body), status))
+
+
+def response_to(request: Any, respond: Respond, stream: Respond) -> Any:
+    body = "remaining=" + ",".join(str(decision.remaining) for decision in decisions(request))
+    status = int(request.headers.get("x-status", 200))
     match request.headers.get("x-end"):
         case "throw":
             fail(request)
-        case "stream":
-            return stream(parts(), status)
+        case "stream" | "abort":
+            return stream(body, status)
         case "timeout":
             stalled.append(request)
             status = 504

@@ -8,7 +8,8 @@ from collections.abc import Callable
 from functools import reduce
 from typing import Any
 
-from handler import answer, routes, usage
+from handler import answer, answer_async, routes, usage
+from interruptions import around_asgi, around_wsgi
 from ratelimit.web import RateLimited, RateLimitMiddleware
 
 METHODS = ["GET", "HEAD", "POST", "OPTIONS"]
@@ -27,7 +28,7 @@ def starlette(is_fastapi: bool) -> Any:
     from starlette.routing import Route
 
     async def view(request: Request) -> Any:
-        return answer(request, PlainTextResponse, lambda parts, status: StreamingResponse(parts, status))
+        return await answer_async(request, PlainTextResponse, StreamingResponse)
 
     app: Any = Starlette()
     if is_fastapi:
@@ -85,17 +86,13 @@ def django(kind: str) -> Any:
         return HttpResponse(body, status=status, headers=headers, content_type="text/plain")
 
     def stream(parts: Any, status: int) -> Any:
-        async def in_loop() -> Any:
-            for part in parts:
-                yield part
-
-        return StreamingHttpResponse(in_loop() if kind == "asgi" else parts, status=status)
+        return StreamingHttpResponse(parts, status=status)
 
     def view(request: Any) -> Any:
         return answer(request, respond, stream)
 
     async def async_view(request: Any) -> Any:
-        return view(request)
+        return await answer_async(request, respond, stream, is_django=True)
 
     urlpatterns.append(path("usage", lambda request: respond(usage(request))))
     for route, limits in routes(respond, lambda limit: limit.django):
@@ -112,13 +109,13 @@ def django(kind: str) -> Any:
 def run_asgi(app: Any, listener: socket.socket) -> None:
     import uvicorn
 
-    uvicorn.Server(uvicorn.Config(app, proxy_headers=False, log_level="warning")).run([listener])
+    uvicorn.Server(uvicorn.Config(around_asgi(app), proxy_headers=False, log_level="warning")).run([listener])
 
 
 def run_wsgi(app: Any, listener: socket.socket) -> None:
     from werkzeug.serving import make_server
 
-    make_server("127.0.0.1", 0, app, threaded=True, fd=listener.fileno()).serve_forever()
+    make_server("127.0.0.1", 0, around_wsgi(app), threaded=True, fd=listener.fileno()).serve_forever()
 
 
 SERVERS: dict[str, tuple[Callable[[], Any], Callable[[Any, socket.socket], None]]] = {
