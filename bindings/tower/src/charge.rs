@@ -188,7 +188,9 @@ impl Charge {
                 // A cost of 0 is in range.
                 (Chosen::Memory(limited), Outcome::RefusedWithin) => _ = limited.limiter().settle(key, decision, 0),
                 (Chosen::Memory(limited), _) => _ = limited.limiter().refund(key, decision),
-                (Chosen::Shared(limited), _) => return limited.refund(key, decision, outcome),
+                (Chosen::Shared(limited), _) => {
+                    return limited.refund(key, decision, outcome, self.attached.settings.dry_run);
+                }
             }
         }
         None

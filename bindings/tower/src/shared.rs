@@ -155,9 +155,15 @@ impl SharedLimited {
 
     /// Refunds or rolls back permits. It starts immediately, and finishes in the background.
     ///
-    /// With a lockout, returns what the response must wait for, which ends by the store's deadline. Otherwise the
+    /// With an enforced lockout, returns what the response must wait for, which ends by the deadline. Otherwise the
     /// client's next request could reach another process before the refund, be denied, and start the lockout.
-    pub(crate) fn refund(&self, key: &RequestKey, decision: &Decision, outcome: Outcome) -> Option<PendingRefund> {
+    pub(crate) fn refund(
+        &self,
+        key: &RequestKey,
+        decision: &Decision,
+        outcome: Outcome,
+        is_dry_run: bool,
+    ) -> Option<PendingRefund> {
         if self.only_counts() {
             return None;
         }
@@ -171,7 +177,7 @@ impl SharedLimited {
         if refund.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready() {
             return None;
         }
-        match (tokio::runtime::Handle::try_current(), self.has_lockout()) {
+        match (tokio::runtime::Handle::try_current(), !is_dry_run && self.has_lockout()) {
             (Ok(runtime), true) => {
                 // As a task, it also finishes if the response is dropped.
                 let task = runtime.spawn(refund);
