@@ -160,14 +160,24 @@ class Model:
         if end == "cancel" or (end == "disconnect" and "outlives_client" not in self.traits):
             self._call_all(later_calls, charges)
             return Outcome(outcome.status, {})
-        if end == "disconnect" or (end == "stream" and "refunds_at_end" in self.traits):
-            self._call_all(later_calls, charges)
-        for charge, limit in zip(charges, self.application.limits, strict=False):
-            if status in REFUNDED[limit.refund_if] and not charge.is_corrected:
+        refunded = [
+            charge
+            for charge, limit in zip(charges, self.application.limits, strict=False)
+            if status in REFUNDED[limit.refund_if]
+        ]
+        for charge in refunded:
+            if self._refunds_before_later_calls(charge, end) and not charge.is_corrected:
                 self._refund(charge)
-        if end in ("timeout", "abort") or (end == "stream" and "refunds_at_end" not in self.traits):
-            self._call_all(later_calls, charges)
+        self._call_all(later_calls, charges)
+        for charge in refunded:
+            if not charge.is_corrected:
+                self._refund(charge)
         return outcome
+
+    def _refunds_before_later_calls(self, charge: Charge, end: str) -> bool:
+        if end == "stream" and "refunds_at_end" in self.traits:
+            return charge.counters.locks_out and not charge.is_dry
+        return end != "disconnect"
 
     def _call_all(self, calls: Sequence[str], charges: list[Charge]) -> None:
         for call in calls:

@@ -27,7 +27,7 @@ class Framework(NamedTuple):
     - `sees_errors`: if the handler throws, the 500 has the rate limit headers, and `refund_if` sees it.
     - `denials_are_errors`: a denial that the handler throws is an error like any other, and does not become a 429.
     - `panics_escape`: a dry run does not catch the panic of a function.
-    - `refunds_at_end`: `refund_if` runs when the response has ended, not when it starts.
+    - `refunds_at_end`: without a lockout, `refund_if` runs when the response has ended, not when it starts.
     - `longest_wait`: `Retry-After` also covers the spent limits inside the one that denies.
     - `outlives_client`: a disconnect does not end the request, so `refund_if` sees the response that nobody gets.
 
