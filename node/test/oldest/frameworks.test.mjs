@@ -32,7 +32,8 @@ test("the installed versions are the oldest in package.json and in the manual", 
   const manual = readFileSync(here("../../../docs/languages/javascript-web.md"), "utf8");
   for (const name of ["express", "fastify", "koa", "hono", "next", "@nestjs/common", "@nestjs/core"]) {
     const version = manifestOf(name).version.replace(/(\.0)+$/, "");
-    assert.equal(manifestOf("ratelimit-rs").peerDependencies[name], `>=${version}`);
+    // A narrower range would fail the installation of programs that use no middleware.
+    assert.equal(manifestOf("ratelimit-rs").peerDependencies[name], `>=${version.split(".")[0]}`);
     assert.match(manual, new RegExp(`${name.replace(/@nestjs.*/, "nest")} ${version}[, ]`, "i"));
   }
 });
