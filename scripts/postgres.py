@@ -1,6 +1,6 @@
 """Starts a throwaway PostgreSQL on a loopback port, for tests and benchmarks. It works as root and as an ordinary user.
 
-    postgres.py [--port PORT] [--pooler]
+    postgres.py [--port PORT] [--pooler] [--tls]
 
 Tests in other languages run it as a program. It prints a URL, and stops the server when its input ends. Each input line
 is a signal such as -STOP, or SQL, and gets one line in reply.
@@ -107,6 +107,13 @@ class Server:
         self.process = self.spawn("postgres", "-D", self.data, *(f"--{each}" for each in [*own, *settings]))
         self.wait_for(self.process, self.port)
 
+    def restart_with_tls(self, *settings: str) -> None:
+        """Uses a self-signed certificate."""
+        key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", self.data / "server.key"]
+        self.run("openssl", "req", "-x509", "-subj", "/CN=localhost", *key, "-out", self.data / "server.crt")
+        self.stop(signal.SIGINT)
+        self.start("ssl=on", *settings)
+
     def wait_for(self, process: "subprocess.Popen[bytes]", port: int) -> None:
         probe, ends = [program("pg_isready"), "-q", "-h", "127.0.0.1", "-p", str(port)], time.monotonic() + 120
         while subprocess.run([*probe, "-U", USER, "-d", "postgres"]).returncode:
@@ -174,10 +181,13 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--port", type=int, default=0)
     parser.add_argument("--pooler", action="store_true")
+    parser.add_argument("--tls", action="store_true")
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     with ExitStack() as stack:
         server = stack.enter_context(running("fsync=off", port=0 if arguments.pooler else arguments.port))
+        if arguments.tls:
+            server.restart_with_tls("fsync=off")
         print(stack.enter_context(server.pooler(port=arguments.port)) if arguments.pooler else server.url, flush=True)
         for line in map(str.strip, sys.stdin):
             if line.startswith("-"):

@@ -227,7 +227,7 @@ REST = {
     ),
     "test-c-memory": over_c('"$PYTHON" tests/c/run.py --memory $ARGS', "clang valgrind"),
     "test-postgres": Step(
-        ignored("needs postgres", "needs pgbouncer"), "build-rust-tests", "postgresql pgbouncer redis-server"
+        ignored("needs postgres", "needs pgbouncer"), "build-rust-tests", "postgresql pgbouncer redis-server openssl"
     ),
     "test-rust-slow": Step(ignored("slow", "slow, needs redis"), "build-rust-tests", "redis-server"),
     "test-redis-others": Step(

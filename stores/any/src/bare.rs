@@ -117,6 +117,10 @@ impl Stored {
         self.with(|supervisor| Ok(Stored { supervisor: Arc::new(supervisor.with_policies(policies)?) }))
     }
 
+    pub(crate) fn close(&self) {
+        self.with(|supervisor| supervisor.close());
+    }
+
     pub(crate) fn with<T>(&self, run: impl FnOnce(&Arc<Supervisor>) -> T) -> T {
         store_only(|| run(&self.supervisor))
     }

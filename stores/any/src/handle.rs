@@ -165,11 +165,12 @@ impl Handle {
     }
 
     /// Cancels this handle's waiting [`consume`](Handle::consume) calls, and makes later ones fail immediately. Other
-    /// operations keep working.
+    /// operations keep working. Closing the last handle of a PostgreSQL store also closes its connection, which a later
+    /// call opens again.
     pub fn close(&self) {
         match &self.0 {
             Kind::Memory(limiter) => limiter.close(),
-            Kind::Stored(stored) => stored.with(|supervisor| supervisor.close()),
+            Kind::Stored(stored) => stored.close(),
         }
     }
 

@@ -36,12 +36,30 @@ pub(crate) struct Stored {
     in_child: PerProcess<Supervisor>,
     /// A function pointer, so that the linker can drop the stores from a program that opens none.
     reopen: fn(&Stored, &Source) -> Supervisor,
+    #[cfg(feature = "postgres")]
+    lease: Option<ratelimit_postgres::Lease>,
 }
 
 impl Stored {
     pub(crate) fn new(supervisor: Arc<Supervisor>, source: Option<Source>) -> Stored {
-        let (process, in_child) = (process_id(), PerProcess::new());
-        Stored { supervisor, original: None, process, source, in_child, reopen: Stored::reopen }
+        Stored {
+            #[cfg(feature = "postgres")]
+            lease: source.as_ref().filter(|_| supervisor.capabilities().max_identities().is_none()).and_then(lease),
+            supervisor,
+            original: None,
+            process: process_id(),
+            source,
+            in_child: PerProcess::new(),
+            reopen: Stored::reopen,
+        }
+    }
+
+    pub(crate) fn close(&self) {
+        self.with(|supervisor| supervisor.close());
+        #[cfg(feature = "postgres")]
+        if let Some(lease) = &self.original.as_deref().unwrap_or(self).lease {
+            lease.close();
+        }
     }
 
     pub(crate) fn view(self: &Arc<Stored>, policies: &[Policy]) -> Result<Stored, CallError> {
@@ -53,6 +71,8 @@ impl Stored {
             source: original.source.clone(),
             in_child: PerProcess::new(),
             reopen: original.reopen,
+            #[cfg(feature = "postgres")]
+            lease: None,
         })
     }
 
@@ -85,6 +105,16 @@ impl Stored {
     fn is_shared(&self) -> bool {
         !matches!(&self.source, Some(Source::Url(text)) if matches!(StoreUrl::parse(text), Ok(StoreUrl::Memory)))
     }
+}
+
+#[cfg(feature = "postgres")]
+fn lease(source: &Source) -> Option<ratelimit_postgres::Lease> {
+    let store = match source {
+        Source::Url(text) => crate::registry::server(text)?,
+        Source::Store(store) => Arc::clone(store),
+        _ => return None,
+    };
+    Some(store.as_any()?.downcast_ref::<ratelimit_postgres::Postgres>()?.lease())
 }
 
 impl Drop for Stored {

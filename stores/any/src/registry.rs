@@ -117,6 +117,11 @@ pub(crate) fn cluster(text: &str) -> Option<Arc<dyn Store>> {
     CLUSTERS.load().get(text).cloned()
 }
 
+/// Returns the Redis or PostgreSQL store that this process has open for a URL.
+pub(crate) fn server(text: &str) -> Option<Arc<dyn Store>> {
+    with(|registry| registry.servers.get(text).cloned())
+}
+
 /// Returns the remote store of a URL, which all its limits share.
 fn store(address: &StoreUrl, text: &str) -> Result<Arc<dyn Store>, OpenError> {
     if let StoreUrl::Cluster = address {
@@ -131,7 +136,7 @@ fn store(address: &StoreUrl, text: &str) -> Result<Arc<dyn Store>, OpenError> {
             Ok(cluster)
         });
     }
-    let server = with(|registry| registry.servers.get(text).cloned()).map_or_else(|| address.connect(text), Ok)?;
+    let server = server(text).map_or_else(|| address.connect(text), Ok)?;
     Ok(with(|registry| Arc::clone(registry.servers.entry(text.to_owned()).or_insert(server))))
 }
 

@@ -2,10 +2,10 @@
 
 use crate::call::Call;
 use crate::connection::{Connection, last_row, require_writable};
-use crate::errors::{MISSING_TABLE, classify, code, not_created, with_code};
+use crate::errors::{MISSING_TABLE, classify, code, with_code};
 use crate::record::Record;
 use crate::scan::catalogs;
-use crate::sql::{self, CLEANUP_ROWS, HOLD_MS, NOW_MS, READ_ONLY_STATE, RowKey};
+use crate::sql::{self, CLEANUP_ROWS, HOLD_MS, IS_UNLOGGED, NOW_MS, READ_ONLY_STATE, RowKey};
 use crate::worker::Context;
 use futures_util::future::{Either, select};
 use ratelimit_core::driver::Failure;
@@ -61,8 +61,11 @@ impl Batch {
     /// Runs the calls and replies to them. After an error they have no reply, unless nothing had to be written.
     pub(crate) async fn run(&mut self, connection: &mut Connection, context: &Context) -> io::Result<()> {
         let mut result = self.transact(connection, context).await;
-        if context.creates_tables && result.as_ref().is_err_and(|error| code(error) == MISSING_TABLE) {
-            result = connection.query(&sql::create_tables()).await.map(drop).map_err(not_created);
+        if context.maintains_tables
+            && let Err(error) = &result
+            && code(error) == MISSING_TABLE
+        {
+            result = context.history.tables.create(connection, &context.url, error).await;
             if result.is_ok() {
                 return self.transact(connection, context).await;
             }
@@ -84,7 +87,12 @@ impl Batch {
         let mut read = sql::begin(context.url.synchronous_commit, self.timeout_ms());
         read += &sql::lock_and_read(self.calls.keys());
         read.extend(recorders.iter().map(|recorder| sql::read_catalog(recorder.name())));
+        let tables = &context.history.tables;
+        let reviews = context.maintains_tables && tables.needs_review();
         read += &format!("SELECT {READ_ONLY_STATE}, {NOW_MS}");
+        if reviews {
+            read.extend([", ", IS_UNLOGGED]);
+        }
         let began_ms = now_ms();
         self.may_have_written = false;
         let mut sets = match select(pin!(connection.query(&read)), pin!(self.recall.notified())).await {
@@ -94,6 +102,10 @@ impl Batch {
         let status = last_row(&mut sets)?;
         require_writable(&status)?;
         context.health.answered(now_ms(), true);
+        tables.found(!recorders.is_empty());
+        if reviews {
+            tables.review(&context.url, status.text(3)? == "t");
+        }
 
         // The first two statements with rows only set a timeout and take the locks.
         let (server_ms, mut sets) = (status.number(2)?, sets.into_iter().skip(2));

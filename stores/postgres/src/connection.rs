@@ -2,16 +2,20 @@
 //!
 //! tokio-postgres does not open the socket: its name lookup can panic, and its socket could get descriptor 0, 1 or 2.
 
+use crate::cancel::{Route, cancel};
 use crate::errors::{code, convert, is_exhausted, read_only};
 use crate::sql::READ_ONLY_STATE;
 use crate::stream::{Negotiated, Stream};
 use crate::url::{Server, Url};
 use futures_util::future::{BoxFuture, Either, FutureExt, select};
 use ratelimit_shared::net::{connect_tcp, first_success, resolve, within};
-use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::{io, mem};
 use tokio_postgres::{Client, SimpleQueryMessage, SimpleQueryRow};
+
+const CANCEL_MS: u64 = 5_000;
 
 pub(crate) struct Connection {
     client: Client,
@@ -20,42 +24,60 @@ pub(crate) struct Connection {
     pub(crate) is_encrypted: bool,
     /// Whether the server's startup parameters say that it accepts writes. PostgreSQL 13 does not send them.
     claims_writable: bool,
+    /// The index of its server in the URL.
+    pub(crate) server: usize,
+    route: Route,
+    /// Whether a statement has no reply yet. It stays set if the query's future is dropped.
+    is_in_flight: bool,
 }
 
-impl Connection {
-    /// Returns the first connection to any server of the URL. Of several servers, it must be one that accepts writes.
-    pub(crate) async fn open(url: &Url) -> io::Result<Connection> {
-        let attempt = async |server| {
-            let mut connection = Connection::to_server(url, server).await?;
-            // A full pooler would queue a query, so a server that has called itself writable is believed.
-            if url.servers.len() > 1 && !connection.claims_writable {
+/// Opens connections to the servers of a URL.
+pub(crate) struct Connector<'a> {
+    url: &'a Url,
+    /// How many logins it has started.
+    pub(crate) logins: AtomicU32,
+}
+
+impl Connector<'_> {
+    pub(crate) fn new(url: &Url) -> Connector<'_> {
+        Connector { url, logins: AtomicU32::new(0) }
+    }
+
+    /// Returns the first connection to any server, starting at the index `first`. Of several servers, it must be one
+    /// that accepts writes.
+    ///
+    /// `trusts_claim` saves the query for that, which a full pooler would queue. But a pooler goes on calling its server
+    /// writable after a switchover.
+    pub(crate) async fn open(&self, first: usize, trusts_claim: bool) -> io::Result<Connection> {
+        let servers = &self.url.servers;
+        let attempt = async |offset: usize| {
+            let server = (first + offset) % servers.len();
+            let mut connection = Connection { server, ..self.to_server(&servers[server]).await? };
+            if servers.len() > 1 && !(trusts_claim && connection.claims_writable) {
                 require_writable(&connection.row(&format!("SELECT {READ_ONLY_STATE}")).await?)?;
             }
             Ok(connection)
         };
-        first_success(url.servers.iter().map(attempt).collect(), is_exhausted).await
+        first_success((0..servers.len()).map(attempt).collect(), is_exhausted).await
     }
 
-    async fn to_server(url: &Url, server: &Server) -> io::Result<Connection> {
+    async fn to_server(&self, server: &Server) -> io::Result<Connection> {
         match server {
             Server::Tcp { host, address, port } => {
                 let ips = resolve(address.clone(), *port).await?.into_iter();
-                first_success(ips.map(|ip| Connection::over_tcp(url, host, ip)).collect(), is_exhausted).await
+                first_success(ips.map(|ip| self.over_tcp(host, ip)).collect(), is_exhausted).await
             }
             #[cfg(unix)]
-            Server::Unix(path) => {
-                let socket = ratelimit_shared::above_standard_streams_async(tokio::net::UnixStream::connect(path));
-                Connection::log_in(url, Stream::plain(socket.await?)).await
-            }
+            Server::Unix(path) => self.log_in(Route::Unix(path.clone()), Stream::unix(path).await?).await,
             #[cfg(not(unix))]
             Server::Unix(_) => Err(io::Error::other("this system has no Unix sockets; write postgres://host/db")),
         }
     }
 
     /// Under `allow` and `prefer`, a rejected attempt is followed by one of the other kind.
-    async fn over_tcp(url: &Url, host: &str, ip: SocketAddr) -> io::Result<Connection> {
-        let security = &url.security;
-        let plain = || async { Connection::log_in(url, Stream::plain(connect_tcp(ip).await?)).await };
+    async fn over_tcp(&self, host: &str, ip: SocketAddr) -> io::Result<Connection> {
+        let security = &self.url.security;
+        let plain = || async { self.log_in(Route::Plain(ip), Stream::plain(connect_tcp(ip).await?)).await };
         let may_differ = |error: &io::Error| matches!(code(error), "" | "28000" | "08P01");
         if matches!(security.mode, "disable" | "allow") {
             match plain().await {
@@ -65,11 +87,12 @@ impl Connection {
         }
         let mut socket = connect_tcp(ip).await?;
         if !security.request(&mut socket).await? {
-            return Connection::log_in(url, Stream::plain(socket)).await;
+            return self.log_in(Route::Plain(ip), Stream::plain(socket)).await;
         }
         let encrypted = async {
             let (stream, binding) = security.handshake(host, socket).await?;
-            Connection::log_in(url, Stream { io: Box::pin(stream), binding, is_encrypted: true }).await
+            let stream = Stream { io: Box::pin(stream), binding, is_encrypted: true };
+            self.log_in(Route::Tls(ip, host.into()), stream).await
         };
         match encrypted.await {
             Err(error) if security.mode == "prefer" && may_differ(&error) => {
@@ -79,24 +102,30 @@ impl Connection {
         }
     }
 
-    async fn log_in(url: &Url, stream: Stream) -> io::Result<Connection> {
+    async fn log_in(&self, route: Route, stream: Stream) -> io::Result<Connection> {
+        self.logins.fetch_add(1, Ordering::Relaxed);
         let is_encrypted = stream.is_encrypted;
-        let (client, driver) = url.login.connect_raw(stream, Negotiated).await.map_err(convert)?;
+        let (client, driver) = self.url.login.connect_raw(stream, Negotiated).await.map_err(convert)?;
         let is_off = |name| driver.parameter(name) == Some("off");
         let claims_writable = is_off("in_hot_standby") && is_off("default_transaction_read_only");
-        Ok(Connection { client, driver: Some(driver.boxed()), is_encrypted, claims_writable })
+        let driver = Some(driver.boxed());
+        Ok(Connection { client, driver, is_encrypted, claims_writable, server: 0, route, is_in_flight: false })
     }
+}
 
+impl Connection {
     pub(crate) fn is_lost(&self) -> bool {
         self.driver.is_none()
     }
 
     /// Runs statements in one round trip, and returns the rows of each that has columns. An error rolls back.
     pub(crate) async fn query(&mut self, sql: &str) -> io::Result<Vec<Vec<Row>>> {
+        self.is_in_flight = true;
         let result = self.send(sql).await;
         if result.is_err() && self.send("ROLLBACK").await.is_err() {
             self.driver = None;
         }
+        self.is_in_flight = false;
         let mut sets: Vec<Vec<Row>> = Vec::new();
         for message in result? {
             match (message, sets.last_mut()) {
@@ -124,6 +153,13 @@ impl Connection {
         };
         // The server's reason for closing goes to the query if that was sent by then, and otherwise to the driver.
         reply.map_err(|error| convert(ending.err().filter(|_| error.is_closed()).unwrap_or(error)))
+    }
+
+    /// Cancels the statement that was abandoned, if there is one. The connection must not be used afterwards.
+    pub(crate) async fn cancel(&mut self, url: &Url) {
+        if mem::take(&mut self.is_in_flight) {
+            let _ = within(CANCEL_MS, cancel(self.client.cancel_token(), &self.route, &url.security)).await;
+        }
     }
 
     /// Sends `Terminate`, so that the server logs no error.

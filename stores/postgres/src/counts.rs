@@ -65,7 +65,7 @@ impl PostgresCounts {
     async fn clear(self, deadline_ms: u64) -> Result<Reply, StoreError> {
         let failure = |error: io::Error| StoreError::from(classify(&error));
         let times = Times { at_ms: None, deadline_ms, send_until_ms: u64::MAX };
-        let mut scan = Scan::start(&self.link.url, lifetime_ms(deadline_ms)).await.map_err(failure)?;
+        let mut scan = Scan::start(&self.link, lifetime_ms(deadline_ms)).await.map_err(failure)?;
         while let Some((rows, _)) = scan.next_page(&self.prefix).await.map_err(failure)? {
             let keys = rows.iter().map(|row| row.bytes(0)).collect::<io::Result<Vec<_>>>().map_err(failure)?;
             let reset = |key: Vec<u8>| self.start(Query::Apply(Operation::Reset(())), Some(RowKey::new(&key)), times);

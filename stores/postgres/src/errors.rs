@@ -5,11 +5,14 @@ use std::error::Error;
 use std::{fmt, io};
 
 pub(crate) const MISSING_TABLE: &str = "42P01";
+const MISSING_PRIMARY_KEY: &str = "42P10";
 const READ_ONLY: &str = "25006";
 /// A server says this before TLS only if it cannot start a process. Its own text is not authenticated, so it is not shown.
 pub(crate) const REJECTED_EARLY: &str = "the server cannot accept another connection";
 /// Supabase does this to a database that is full. It lasts until an operator acts, so it must not lift the limit.
 const READ_ONLY_MODE: &str = "the database is in read-only mode";
+pub(crate) const VANISHED: &str =
+    "the tables have been dropped; they are created again shortly, unless a restore does it";
 const MIGRATE: &str = "have an administrator run the SQL that `ratelimit doctor --sql` prints";
 
 /// An error with an SQLSTATE. It leaves out the server's details, which can quote a key.
@@ -22,7 +25,9 @@ struct ServerError {
 impl fmt::Display for ServerError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} (SQLSTATE {})", self.message, self.code)?;
-        if self.code.starts_with("42") { write!(f, "; {MIGRATE}") } else { Ok(()) }
+        // A migration would disturb a restore.
+        let may_be_restore = self.message == VANISHED || self.code == MISSING_PRIMARY_KEY;
+        if self.code.starts_with("42") && !may_be_restore { write!(f, "; {MIGRATE}") } else { Ok(()) }
     }
 }
 
@@ -30,6 +35,10 @@ impl Error for ServerError {}
 
 pub(crate) fn with_code(code: &str, message: &str) -> io::Error {
     io::Error::other(ServerError { code: code.into(), message: message.into() })
+}
+
+pub(crate) fn duplicate(error: &io::Error) -> io::Error {
+    server_error(error).map_or_else(|| io::Error::other(error.to_string()), |it| with_code(&it.code, &it.message))
 }
 
 pub(crate) fn read_only(is_standby: bool) -> io::Error {
@@ -84,6 +93,13 @@ pub(crate) fn is_lasting(error: &io::Error) -> bool {
         Failure::Error(_) => !matches!(code(error).get(..2), None | Some("08" | "57")),
         failure => !matches!(failure, Failure::Busy(_)),
     }
+}
+
+/// Returns whether a login has failed because of its user or password. Poolers say so only in their text.
+pub(crate) fn rejects_credentials(error: &io::Error) -> bool {
+    const SIGNS: &[&str] = &["(sqlstate 28", "authentication", "password", "no such user", "user not found"];
+    let text = error.to_string().to_ascii_lowercase();
+    SIGNS.iter().any(|sign| text.contains(sign)) && !is_exhausted(&text)
 }
 
 /// Returns whether a server or pooler is up, but lacks a resource. Poolers have no SQLSTATE of their own for that.

@@ -1,9 +1,8 @@
 //! What the CLI reads from a database. Nothing here writes to it. Each step fails after `timeout_ms`.
 
 use crate::Postgres;
-use crate::connection::Connection;
 use crate::scan::{Scan, catalogs};
-use crate::sql::{self, CATALOG, COUNT_TABLES, NOW_MS, TABLES};
+use crate::sql::{self, CATALOG, COUNT_TABLES, IS_UNLOGGED, NOW_MS, PUBLISHES_ALL, TABLES};
 use ratelimit_core::records::WrongClock;
 use ratelimit_core::{Policy, Records, Usage};
 use ratelimit_redis_script::key;
@@ -13,11 +12,14 @@ use ratelimit_shared::wall_clock_ms;
 use std::io;
 use std::time::{Duration, Instant};
 
+pub use crate::tables::{SET_LOGGED, UNLOGGED};
+
 /// Returns the SQL that creates the tables, for a migration.
 #[must_use]
 pub fn migration() -> String {
     format!(
         "CREATE SCHEMA IF NOT EXISTS ratelimit;\n{TABLES}\n\n\
+         -- With logical replication, run this on the subscribers first.\n\
          -- If the service logs in with another role, name it in place of app:\n\
          -- GRANT USAGE ON SCHEMA ratelimit TO app;\n\
          -- GRANT SELECT, INSERT, UPDATE, DELETE ON ratelimit.records_v1, ratelimit.catalog_v1 TO app;\n"
@@ -26,7 +28,7 @@ pub fn migration() -> String {
 
 /// Returns the catalog of one name, or of all.
 pub async fn read_catalogs(store: &Postgres, name: Option<&str>, timeout_ms: u64) -> io::Result<Vec<Catalog>> {
-    let mut scan = Scan::start(&store.link.url, timeout_ms).await?;
+    let mut scan = Scan::start(&store.link, timeout_ms).await?;
     let read = name.map_or_else(|| format!("{CATALOG};"), sql::read_catalog);
     let (rows, now_ms) = scan.read(&format!("{read} SELECT {NOW_MS}")).await?;
     scan.close().await;
@@ -44,8 +46,7 @@ pub async fn list_keys(
     mut on_progress: impl FnMut(u64, Option<u64>),
 ) -> io::Result<()> {
     let records = Records::new(policies).and_then(|records| records.with_policies(view)).map_err(io::Error::other)?;
-    let (prefix, mut scan, mut count) =
-        (key::prefix(name, policies), Scan::start(&store.link.url, timeout_ms).await?, 0);
+    let (prefix, mut scan, mut count) = (key::prefix(name, policies), Scan::start(&store.link, timeout_ms).await?, 0);
     while let Some((rows, now_ms)) = scan.next_page(&prefix).await? {
         for row in &rows {
             let (name, mut record) = (row.bytes(0)?, row.bytes(1)?);
@@ -76,6 +77,9 @@ pub struct Facts {
     pub may_create_tables: bool,
     /// Such as `DELETE on records_v1`, separated by commas.
     pub missing_privileges: String,
+    /// Whether the database has a `FOR ALL TABLES` publication.
+    pub publishes_all_tables: bool,
+    pub is_unlogged: bool,
     pub has_fsync: bool,
     pub commits_synchronously: bool,
     /// The median of a few.
@@ -87,7 +91,7 @@ pub struct Facts {
 /// Connects, and collects the facts.
 pub async fn facts(store: &Postgres, timeout_ms: u64) -> io::Result<Facts> {
     let url = &store.link.url;
-    let mut connection = within(timeout_ms, Connection::open(url)).await?;
+    let mut connection = store.link.connect(timeout_ms).await?;
     let mut samples = Vec::new();
     for _ in 0..5 {
         let began = Instant::now();
@@ -102,7 +106,7 @@ pub async fn facts(store: &Postgres, timeout_ms: u64) -> io::Result<Facts> {
          concat_ws(', ', (SELECT 'USAGE on the schema' {schema} AND NOT has_schema_privilege(s.oid, 'USAGE')), \
          (SELECT string_agg(p || ' on ' || relname, ', ') FROM pg_class t, unnest('{{SELECT,INSERT,UPDATE,DELETE}}'::text[]) p \
          WHERE relnamespace = (SELECT s.oid {schema}) AND relname IN ('records_v1', 'catalog_v1') \
-         AND NOT has_table_privilege(t.oid, p))), current_setting('fsync')"
+         AND NOT has_table_privilege(t.oid, p))), current_setting('fsync'), {PUBLISHES_ALL}, {IS_UNLOGGED}"
     );
     let (row, is_encrypted) = (within(timeout_ms, connection.row(&query)).await?, connection.is_encrypted);
     connection.close().await;
@@ -115,6 +119,8 @@ pub async fn facts(store: &Postgres, timeout_ms: u64) -> io::Result<Facts> {
         may_create_tables: row.text(3)? == "t",
         missing_privileges: row.text(4)?.to_owned(),
         has_fsync: row.text(5)? == "on",
+        publishes_all_tables: row.text(6)? == "t",
+        is_unlogged: row.text(7)? == "t",
         commits_synchronously: url.synchronous_commit != "off",
         round_trip: samples[2].0,
         clock_ahead_ms: samples[2].1,

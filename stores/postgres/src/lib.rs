@@ -6,17 +6,21 @@
 
 mod batch;
 mod call;
+mod cancel;
 mod connection;
 mod counts;
 mod errors;
+mod history;
 #[doc(hidden)]
 pub mod inspect;
 mod link;
+mod logins;
 mod parameters;
 mod record;
 mod scan;
 mod sql;
 mod stream;
+mod tables;
 mod tls;
 mod url;
 mod worker;
@@ -25,14 +29,17 @@ use counts::PostgresCounts;
 use link::Link;
 use ratelimit_core::Policy;
 use ratelimit_shared::{Counts, OpenError, Store};
+use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
-use url::Url;
+
+#[doc(hidden)]
+pub use link::Lease;
 
 /// A store in PostgreSQL 13 or later. It creates its tables in the schema `ratelimit` when it finds them missing.
 ///
 /// All limiters of a store share one connection. It is opened on the first call, and closed after a minute without
-/// calls. Calls need a tokio runtime with I/O and timers enabled.
+/// calls or when the last `Handle` is closed. Calls need a tokio runtime with I/O and timers enabled.
 ///
 /// Clones share the connection.
 #[derive(Clone)]
@@ -47,13 +54,21 @@ impl Postgres {
     /// # Errors
     /// If the URL is invalid. The message says how to correct it, and never includes the password.
     pub fn new(url: &str) -> Result<Postgres, OpenError> {
-        Ok(Postgres { link: Arc::new(Link::new(Url::parse(url)?, true)) })
+        Ok(Postgres { link: Arc::new(Link::new(url, true)?) })
     }
 
-    /// Creates a store that never creates tables. An operator's role would own them, and lock the service out.
+    /// Creates a store that neither creates tables nor deletes expired rows. An operator's role would own the tables,
+    /// and lock the service out.
     #[doc(hidden)]
     pub fn existing(url: &str) -> Result<Postgres, OpenError> {
-        Ok(Postgres { link: Arc::new(Link::new(Url::parse(url)?, false)) })
+        Ok(Postgres { link: Arc::new(Link::new(url, false)?) })
+    }
+
+    /// Counts a limiter as open.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lease(&self) -> Lease {
+        Lease::new(Arc::clone(&self.link))
     }
 }
 
@@ -64,6 +79,10 @@ impl Store for Postgres {
 
     fn describe(&self) -> String {
         self.link.url.to_string()
+    }
+
+    fn as_any(&self) -> Option<&dyn Any> {
+        Some(self)
     }
 }
 

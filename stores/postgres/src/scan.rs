@@ -2,6 +2,7 @@
 
 use crate::connection::{Connection, Row, last_row};
 use crate::errors::{MISSING_TABLE, code};
+use crate::link::Link;
 use crate::sql;
 use crate::url::Url;
 use ratelimit_core::Policy;
@@ -9,20 +10,23 @@ use ratelimit_shared::catalog::{Catalog, Entry, MAX_ENTRIES};
 use ratelimit_shared::net::within;
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 
 const PAGE_ROWS: usize = 256;
 
 /// A connection of its own, so that a long scan does not delay calls.
 pub(crate) struct Scan {
     connection: Connection,
+    url: Arc<Url>,
     /// The timeout of each step.
     timeout_ms: u64,
     last_key: Vec<u8>,
 }
 
 impl Scan {
-    pub(crate) async fn start(url: &Url, timeout_ms: u64) -> io::Result<Scan> {
-        Ok(Scan { connection: within(timeout_ms, Connection::open(url)).await?, timeout_ms, last_key: Vec::new() })
+    pub(crate) async fn start(link: &Link, timeout_ms: u64) -> io::Result<Scan> {
+        let connection = link.connect(timeout_ms).await?;
+        Ok(Scan { connection, url: Arc::clone(&link.url), timeout_ms, last_key: Vec::new() })
     }
 
     /// Runs a query that is followed by one for the server's time. A missing table has no rows.
@@ -30,7 +34,10 @@ impl Scan {
         match within(self.timeout_ms, self.connection.query(sql)).await {
             Ok(mut sets) => last_row(&mut sets)?.number(0).map(|now_ms| (sets.pop().unwrap_or_default(), now_ms)),
             Err(error) if code(&error) == MISSING_TABLE => Ok((Vec::new(), 0)),
-            Err(error) => Err(error),
+            Err(error) => {
+                self.connection.cancel(&self.url).await;
+                Err(error)
+            }
         }
     }
 

@@ -25,6 +25,9 @@ pub(crate) const NOW_MS: &str = "floor(extract(epoch FROM clock_timestamp()) * 1
 pub(crate) const READ_ONLY_STATE: &str = "current_setting('transaction_read_only'), pg_is_in_recovery()";
 pub(crate) const COUNT_TABLES: &str =
     "(SELECT count(*) FROM pg_tables WHERE schemaname = 'ratelimit' AND tablename IN ('records_v1', 'catalog_v1'))";
+pub(crate) const PUBLISHES_ALL: &str = "EXISTS (SELECT FROM pg_publication WHERE puballtables)";
+pub(crate) const IS_UNLOGGED: &str = "EXISTS (SELECT FROM pg_class t JOIN pg_namespace s ON s.oid = relnamespace \
+    WHERE nspname = 'ratelimit' AND relname = 'records_v1' AND relpersistence = 'u')";
 pub(crate) const CATALOG: &str = "SELECT encode(name, 'hex'), policies, last_used_ms FROM ratelimit.catalog_v1";
 const RECORDS: &str = "SELECT encode(key, 'hex'), encode(record, 'hex') FROM ratelimit.records_v1";
 
@@ -48,12 +51,17 @@ impl RowKey {
 }
 
 /// Creates what is missing. Without the lock, concurrent creation fails. `IF NOT EXISTS` alone needs the right to create.
-pub(crate) fn create_tables() -> String {
+///
+/// A subscriber stops at the first row of a table that it lacks, and unlogged tables are not published. The last row has
+/// the number of tables before, and whether all tables are published.
+pub(crate) fn create_tables(is_durable: bool) -> String {
+    let unlogged = TABLES.replace("CREATE TABLE", "CREATE UNLOGGED TABLE");
     format!(
         "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = 5000; SELECT pg_advisory_xact_lock(0); \
-         DO $$ BEGIN \
+         SELECT {COUNT_TABLES}, {PUBLISHES_ALL}; DO $$ BEGIN \
          IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'ratelimit') THEN CREATE SCHEMA ratelimit; END IF; \
-         IF {COUNT_TABLES} < 2 THEN {TABLES} END IF; END $$; COMMIT"
+         IF {COUNT_TABLES} < 2 THEN \
+         IF {PUBLISHES_ALL} AND NOT {is_durable} THEN {unlogged} ELSE {TABLES} END IF; END IF; END $$; COMMIT"
     )
 }
 

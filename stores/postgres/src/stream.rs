@@ -22,6 +22,11 @@ impl Stream {
     pub(crate) fn plain(socket: impl Io + 'static) -> Stream {
         Stream { io: Box::pin(socket), binding: None, is_encrypted: false }
     }
+
+    #[cfg(unix)]
+    pub(crate) async fn unix(path: &str) -> io::Result<Stream> {
+        ratelimit_shared::above_standard_streams_async(tokio::net::UnixStream::connect(path)).await.map(Stream::plain)
+    }
 }
 
 impl TlsStream for Stream {

@@ -2,8 +2,9 @@
 
 use crate::batch::Batch;
 use crate::call::{Call, fail};
-use crate::connection::Connection;
+use crate::connection::{Connection, Connector};
 use crate::errors::{classify, is_lasting, needs_reconnect};
+use crate::history::History;
 use crate::url::Url;
 use futures_util::future::{BoxFuture, Either, FutureExt, select, select_all};
 use ratelimit_core::driver::{Failure, Health};
@@ -14,6 +15,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, iter, mem};
+use tokio::sync::Notify;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep, timeout};
@@ -26,7 +28,11 @@ const STARVED: &str = "the server accepts logins but runs no query; a pooler may
 pub(crate) struct Context {
     pub(crate) url: Arc<Url>,
     pub(crate) health: Arc<Health>,
-    pub(crate) creates_tables: bool,
+    pub(crate) history: Arc<History>,
+    /// Signals that the last limiter was closed.
+    pub(crate) disconnect: Arc<Notify>,
+    /// Whether it creates the tables and deletes expired rows, which the CLI does not.
+    pub(crate) maintains_tables: bool,
 }
 
 /// A batch that has ended.
@@ -52,15 +58,33 @@ pub(crate) struct Worker {
     abandoned: Option<AbortHandle>,
     /// How long the last successful batch took.
     batch_ms: u64,
+    /// How long the last successful login took.
+    login_ms: u64,
+    /// The index of the server at which a login starts. A pooler accepts logins even if its server is down or a standby.
+    first_server: usize,
+    /// How many servers have failed a batch since calls last got a reply.
+    failed_servers: usize,
     backoff: Backoff,
     cleanup_at: Instant,
 }
 
 impl Worker {
     pub(crate) fn new(context: Context, inbox: UnboundedReceiver<Call>) -> Worker {
-        let (queue, connection, is_reused, has_stalled, abandoned, batch_ms, backoff) = Default::default();
-        let (context, cleanup_at) = (Arc::new(context), Instant::now());
-        Worker { context, inbox, queue, connection, is_reused, has_stalled, abandoned, batch_ms, backoff, cleanup_at }
+        Worker {
+            context: Arc::new(context),
+            inbox,
+            queue: VecDeque::new(),
+            connection: None,
+            is_reused: false,
+            has_stalled: false,
+            abandoned: None,
+            batch_ms: 0,
+            login_ms: 0,
+            first_server: 0,
+            failed_servers: 0,
+            backoff: Backoff::default(),
+            cleanup_at: Instant::now(),
+        }
     }
 
     pub(crate) async fn run(mut self) {
@@ -74,7 +98,7 @@ impl Worker {
                 }
             } else {
                 self.context.health.asked(now_ms());
-                let login = log_in(&self.context, deadline_ms).await;
+                let login = log_in(&self.context, self.first_server, deadline_ms).await;
                 self.connected(login);
             }
         }
@@ -87,23 +111,33 @@ impl Worker {
             if let Some(last) = self.queue.back() {
                 return Some(last.times.deadline_ms);
             }
-            match timeout(IDLE, self.inbox.recv()).await {
-                Ok(Some(call)) => self.queue.push_back(call),
-                idle_or_dropped => {
-                    if let Some(connection) = self.connection.take() {
-                        connection.close().await;
-                    }
-                    if idle_or_dropped.is_ok() {
-                        return None;
-                    }
+            let (call, disconnect) = (pin!(self.inbox.recv()), pin!(self.context.disconnect.notified()));
+            let is_dropped = match timeout(IDLE, select(call, disconnect)).await {
+                Ok(Either::Left((Some(call), _))) => {
+                    self.queue.push_back(call);
+                    continue;
                 }
+                Ok(Either::Left((None, _))) => true,
+                Ok(Either::Right(_)) | Err(_) => false,
+            };
+            if let Some(connection) = self.connection.take() {
+                connection.close().await;
+            }
+            if is_dropped {
+                return None;
             }
         }
     }
 
-    fn connected(&mut self, login: io::Result<Connection>) {
+    fn connected(&mut self, login: io::Result<(Connection, u64)>) {
         match login {
-            Ok(connection) => (self.connection, self.is_reused) = (Some(connection), false),
+            Ok((connection, took_ms)) => {
+                (self.connection, self.is_reused, self.login_ms) = (Some(connection), false, took_ms);
+                // A login is a reply, but it must not close the breaker of a server that fails every batch.
+                if self.has_stalled || !self.context.health.is_troubled() {
+                    self.context.health.answered(now_ms(), false);
+                }
+            }
             Err(error) => {
                 self.has_stalled = false;
                 let failure = self.report(&error);
@@ -120,9 +154,11 @@ impl Worker {
         let (deadline_ms, recall) = (batch.deadline_ms, Arc::clone(&batch.recall));
         let stall_ms = (deadline_ms / 4 * 3).max(self.batch_ms.min(4_000) / 4 * 5 + 50);
         self.context.health.asked(now_ms());
-        let mut running = start(batch, connection, Arc::clone(&self.context), Instant::now() >= self.cleanup_at);
+        let (server, cleans) = (connection.server, self.context.maintains_tables && Instant::now() >= self.cleanup_at);
+        let mut running = start(batch, connection, Arc::clone(&self.context), cleans);
         if let Ok(ended) = timeout(Duration::from_millis(stall_ms), &mut running).await {
-            self.has_stalled = false;
+            // A standby's quick error says nothing about the server that has stalled.
+            self.has_stalled &= ended.result.as_ref().is_err_and(needs_reconnect);
             return self.finish(ended);
         }
         // Each stalled batch may occupy a session, so only one is abandoned at a time.
@@ -130,19 +166,30 @@ impl Worker {
             return self.reject_until(running).await;
         }
         let context = Arc::clone(&self.context);
-        let login = match select(&mut running, pin!(log_in(&context, deadline_ms))).await {
+        // Only the login tells a full pooler from a dead server. If it may not fit into the rest of the deadline, it
+        // gets a whole one, and the fallback decides meanwhile.
+        let may_be_late = stall_ms + 2 * self.login_ms > deadline_ms || context.url.servers.len() > 1;
+        if may_be_late && !context.health.is_troubled() {
+            context.health.answered(now_ms(), true);
+        }
+        let login = match select(&mut running, pin!(log_in(&context, server + 1, deadline_ms))).await {
             Either::Left((ended, _)) => return self.finish(ended),
             Either::Right((login, _)) => login,
         };
+        self.first_server = server + 1;
         if login.is_ok() {
             recall.notify_one();
         }
         match (&mut running).now_or_never() {
-            Some(ended) if !ended.batch.may_have_written => self.requeue(ended.batch.into_calls()),
+            Some(ended) if !ended.batch.may_have_written => {
+                discard(ended.connection, &context);
+                self.requeue(ended.batch.into_calls());
+            }
             Some(ended) => self.finish(ended),
             // The batch goes on, so that a late grant can be rolled back.
             None => {
-                let task = tokio::spawn(running.map(|Ended { batch, result, .. }| {
+                let task = tokio::spawn(running.map(move |Ended { batch, connection, result, .. }| {
+                    discard(connection, &context);
                     let Err(error) = result else { return };
                     let failure = if batch.may_have_written { classify(&error).into() } else { StoreError::not_sent() };
                     fail(batch.into_calls(), &failure);
@@ -151,7 +198,6 @@ impl Worker {
             }
         }
         self.has_stalled = true;
-        login.iter().for_each(|_| context.health.answered(now_ms(), false));
         self.connected(login);
     }
 
@@ -172,7 +218,16 @@ impl Worker {
     fn finish(&mut self, Ended { batch, connection, result, cleanup, took_ms }: Ended) {
         let is_reused = mem::replace(&mut self.is_reused, true);
         let cleanup_error = cleanup.as_ref().and_then(|cleanup| cleanup.as_ref().err());
-        if !connection.is_lost() && !result.as_ref().err().or(cleanup_error).is_some_and(needs_reconnect) {
+        let is_broken = connection.is_lost() || result.as_ref().err().or(cleanup_error).is_some_and(needs_reconnect);
+        // That an old connection was closed says nothing about its server.
+        let has_server_failed = is_broken && !(is_reused && connection.is_lost());
+        let failed_servers = mem::take(&mut self.failed_servers) + usize::from(has_server_failed);
+        if has_server_failed {
+            self.first_server = connection.server + 1;
+        }
+        if is_broken {
+            discard(connection, &self.context);
+        } else {
             self.connection = Some(connection);
         }
         if let Some(error) = cleanup_error.filter(|error| is_lasting(error)) {
@@ -187,7 +242,11 @@ impl Worker {
         };
 
         let (is_unwritten, mut calls) = (!batch.may_have_written, batch.into_calls());
-        if !(is_unwritten && is_reused && needs_reconnect(&error)) {
+        let has_other_server = has_server_failed && failed_servers < self.context.url.servers.len();
+        if is_unwritten && (has_other_server || (is_reused && needs_reconnect(&error))) {
+            self.failed_servers = failed_servers;
+        } else {
+            self.has_stalled &= !is_broken || error.kind() == io::ErrorKind::TimedOut;
             let is_busy = matches!(classify(&error), Failure::Busy(_));
             // A call that has used half its time is better served by the fallback than by another wait for the locks.
             let gives_up = |call: &mut Call| !(is_unwritten && is_busy && call.can_wait(call.times.deadline_ms / 2));
@@ -221,24 +280,36 @@ impl Worker {
     }
 }
 
+/// Closes a connection in the background, and cancels its statement.
+fn discard(mut connection: Connection, context: &Context) {
+    let url = Arc::clone(&context.url);
+    tokio::spawn(async move {
+        connection.cancel(&url).await;
+        connection.close().await;
+    });
+}
+
+/// Returns a connection, and how many milliseconds it took.
+///
 /// A login that outlasts the deadline marks the server as slow, because its calls expire unsent and get no late reply.
-async fn log_in(context: &Context, deadline_ms: u64) -> io::Result<Connection> {
-    let began_ms = now_ms();
+async fn log_in(context: &Context, first_server: usize, deadline_ms: u64) -> io::Result<(Connection, u64)> {
+    let (began_ms, connector) = (now_ms(), Connector::new(&context.url));
     // One silent socket must not delay the recovery. But each attempt can cost the server a process, so there are few.
     let attempt = async |deadlines: u64| {
         if deadlines > 0 {
             sleep(Duration::from_millis(deadlines.saturating_mul(reconnect_after_ms(deadline_ms)))).await;
         }
-        Connection::open(&context.url).await
+        connector.open(first_server, true).await
     };
     let first = select_all([0, 1, 3, 6].map(|deadlines| Box::pin(attempt(deadlines))));
-    let connection = within(lifetime_ms(deadline_ms), first.map(|(login, ..)| login)).await?;
+    let login = context.history.logins.paced(&connector.logins, first.map(|(login, ..)| login));
+    let connection = within(lifetime_ms(deadline_ms), login).await?;
     let now_ms = now_ms();
     if now_ms - began_ms >= deadline_ms {
         context.health.answered(now_ms, false);
         context.health.measured(now_ms - began_ms, deadline_ms, now_ms);
     }
-    Ok(connection)
+    Ok((connection, now_ms - began_ms))
 }
 
 fn start(

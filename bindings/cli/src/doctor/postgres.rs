@@ -80,6 +80,16 @@ fn version(number: u64) -> Finding {
 fn tables(facts: &Facts) -> Finding {
     match (facts.has_tables, facts.may_create_tables) {
         (true, _) => Finding::ok("in the schema ratelimit"),
+        (false, true) if facts.publishes_all_tables => {
+            let effect = match facts.commits_synchronously {
+                true => "logged, which stops the subscribers that lack them",
+                false => "unlogged, so a crash or failover loses the counts",
+            };
+            Finding::warning(
+                format!("missing, and under a FOR ALL TABLES publication the first call creates them {effect}"),
+                "migrate the subscribers first with `ratelimit doctor --sql`, then this database",
+            )
+        }
         (false, true) => Finding::ok("missing, so the service's first call creates them"),
         (false, false) => Finding::failed("missing, and this role may not create them", MIGRATE),
     }
@@ -106,6 +116,7 @@ fn write(facts: &Facts, postgres: Postgres) -> Finding {
 
 fn persistence(facts: &Facts) -> Finding {
     match (facts.has_fsync, facts.commits_synchronously) {
+        _ if facts.is_unlogged => Finding::warning(inspect::UNLOGGED, inspect::SET_LOGGED),
         (false, _) => Finding::warning("fsync is off, so a crash can lose all counts", "set fsync to on"),
         (true, true) => Finding::ok("each commit is flushed"),
         (true, false) => Finding::ok("asynchronous commits, so a crash loses the last moment's counts"),

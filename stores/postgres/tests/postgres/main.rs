@@ -5,12 +5,22 @@
 
 mod format;
 mod rows;
+mod timers;
 mod urls;
 
 use ratelimit_core::Policy;
 use ratelimit_postgres::Postgres;
 use ratelimit_shared::{Counts, Store};
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{advance, pause, resume};
+
+/// Moves the clock of the store's timers.
+async fn skip(seconds: u64) {
+    pause();
+    advance(Duration::from_secs(seconds)).await;
+    resume();
+}
 
 /// Opens a limit with a connection of its own, as another process would.
 fn open(url: &str, limit: &str) -> Arc<dyn Counts> {

@@ -1,11 +1,10 @@
 //! Locks, cleanup and unusual rows.
 
-use crate::open;
+use crate::{open, skip};
 use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_testkit::{PostgresServer, until};
 use std::time::Duration;
-use tokio::time::{advance, pause, resume};
 
 const ROWS: &str = "SELECT count(*) FROM ratelimit.records_v1";
 
@@ -16,8 +15,10 @@ async fn overlapping_batches_create_the_tables_once_and_count_exactly_under_unus
     for setting in ["default_transaction_isolation = 'repeatable read'", "bytea_output = escape", "search_path = ''"] {
         server.run(&format!("ALTER DATABASE postgres SET {setting}"));
     }
-    let processes = [1, 7, 11, 99].map(|stride| (stride, open(&server.url, "sliding 30/day")));
-    for _ in 0..5 {
+    for round in 0..5 {
+        // Under a URL that it has used, this process would wait for a restore.
+        let url = format!("{}?application_name=round{round}", server.url);
+        let processes = [1, 7, 11, 99].map(|stride| (stride, open(&url, "sliding 30/day")));
         // Each process meets the keys in another order.
         let calls = processes.iter().flat_map(|(stride, counts)| {
             (0..1_000).map(move |number| counts.decide((number * stride % 100).to_string().as_key(), None, 1, true))
@@ -81,9 +82,7 @@ async fn calls_delete_expired_rows_and_an_idle_process_disconnects() {
     until("the idle session is closed", async || {
         // Lets the store read the reply to its last COMMIT first.
         tokio::time::sleep(Duration::from_millis(100)).await;
-        pause();
-        advance(Duration::from_secs(61)).await;
-        resume();
+        skip(61).await;
         server.run(sessions) == "0"
     })
     .await;

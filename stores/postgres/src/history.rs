@@ -1,0 +1,38 @@
+//! What a process has learned about a URL. It outlives the store, which is dropped when no limiter has used it lately.
+
+use crate::logins::Logins;
+use crate::tables::Tables;
+use ratelimit_shared::PerProcess;
+use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// By the URL's hash, so that no password stays in memory.
+static HISTORIES: Local<BTreeMap<[u8; 32], Arc<History>>> = Local(PerProcess::new());
+
+#[derive(Default)]
+pub(crate) struct History {
+    pub(crate) logins: Logins,
+    pub(crate) tables: Tables,
+}
+
+impl History {
+    pub(crate) fn of(url: &str) -> Arc<History> {
+        HISTORIES.with(|all| Arc::clone(all.entry(Sha256::digest(url).into()).or_default()))
+    }
+}
+
+/// A value behind a lock. The child of a fork starts with a new one, because another thread may have held the lock.
+pub(crate) struct Local<T>(PerProcess<Mutex<T>>);
+
+impl<T> Default for Local<T> {
+    fn default() -> Local<T> {
+        Local(PerProcess::new())
+    }
+}
+
+impl<T: Default> Local<T> {
+    pub(crate) fn with<R>(&self, run: impl FnOnce(&mut T) -> R) -> R {
+        run(&mut self.0.get(Mutex::default).lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}

@@ -1,0 +1,94 @@
+//! What happens after many seconds. The tests move tokio's clock.
+
+use crate::{open, skip};
+use ratelimit_core::driver::{Operation, Query, Times};
+use ratelimit_core::{AsKey, Policy};
+use ratelimit_postgres::Postgres;
+use ratelimit_shared::Remote;
+use ratelimit_testkit::{PostgresServer, until};
+
+const LIMIT: &str = "sliding 5/day";
+
+/// Each check has a new store, as in a program that creates a limiter for each of its rare requests.
+async fn check(url: &str) -> Result<(), String> {
+    open(url, LIMIT).decide("ada".as_key(), None, 1, true).await.map(drop).map_err(|error| error.to_string())
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn tables_that_were_seen_are_recreated_only_after_ten_seconds() {
+    let server = PostgresServer::start(&[]);
+    check(&server.url).await.unwrap();
+    for _ in 0..2 {
+        let sessions = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'ratelimit'";
+        until("the cleanup has ended", async || server.run(sessions) == "0").await;
+        server.run("DROP SCHEMA ratelimit CASCADE");
+        for seconds in [3, 7] {
+            let error = check(&server.url).await.unwrap_err();
+            assert!(error.contains("have been dropped") && !error.contains("--sql"), "{error}");
+            skip(seconds).await;
+        }
+        check(&server.url).await.unwrap();
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs pgbouncer"]
+async fn fewer_than_ten_logins_are_rejected_in_150_seconds() {
+    for (arguments, logged) in [(&[][..], "FATAL:  password auth"), (&["--pooler"], "pooler error: SASL auth")] {
+        let server = PostgresServer::start(arguments);
+        let log = "pg_read_file(current_setting('data_directory') || '/../log')";
+        let count = format!("SELECT count(*) FROM regexp_matches({log}, '{logged}', 'g')");
+        let rejected = || server.run(&count).parse::<u32>().unwrap();
+        let host = server.url.split(['@', '/']).nth(3).unwrap();
+        let wrong = server.url.replace("hunter2", "rotated");
+        for hosts in [3, 1] {
+            let (url, before) = (wrong.replace(host, &vec![host; hosts].join(",")), rejected());
+            for _ in 0..75 {
+                assert!(check(&url).await.unwrap_err().contains("authentication failed"));
+                assert!(open(&url, LIMIT).clear().await.is_err());
+                skip(2).await;
+            }
+            let logins = rejected() - before;
+            assert!((4..10).contains(&logins), "{logins} logins to {hosts} hosts");
+        }
+        if arguments.is_empty() {
+            server.run("ALTER ROLE test PASSWORD 'rotated'");
+            skip(150).await;
+            check(&wrong).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs pgbouncer"]
+async fn a_commit_that_waits_for_an_absent_standby_is_cancelled() {
+    let [direct, pooled] = [&["--tls"], &["--pooler"]].map(|arguments| PostgresServer::start(arguments));
+    let socket = direct.run("SELECT current_setting('unix_socket_directories') || '&port=' || current_setting('port')");
+    for server in [&direct, &pooled] {
+        check(&server.url).await.unwrap();
+        server.run("ALTER SYSTEM SET synchronous_standby_names = 'absent'; SELECT pg_reload_conf()");
+    }
+    for (server, url) in [
+        (&direct, format!("{}?sslmode=require", direct.url)),
+        (&direct, format!("postgres://test@/postgres?host={socket}")),
+        (&pooled, format!("{}?sslmode=disable", pooled.url)),
+    ] {
+        let store = Postgres::new(&format!("{url}&synchronous_commit=on")).unwrap();
+        let policies = Policy::parse_stack("sliding 1000/day").unwrap();
+        let backend = Remote::open_recorded(&store, "api", &policies, None, false).unwrap();
+        let waiting = || server.run("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
+        until("the setting is loaded", async || server.run("SHOW synchronous_standby_names") == "absent").await;
+        let take = Query::Apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: true });
+        let _reply = backend.send(take, Times { at_ms: None, deadline_ms: 60_000, send_until_ms: u64::MAX });
+        until("the commit waits", async || waiting() == "1").await;
+        if url.contains("require") {
+            // This batch is abandoned for a new connection first. The others time out on the current one.
+            skip(46).await;
+            let idle = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'ratelimit' AND query = ''";
+            until("there is a new session", async || server.run(idle) == "1").await;
+        }
+        skip(61).await;
+        until("the commit is cancelled", async || waiting() == "0").await;
+    }
+}
