@@ -1,7 +1,7 @@
 """Runs processes with default options on each store, while they and their servers are paused, killed and restarted.
 
 It compares the permits with the bounds of the manual, and checks that memory, threads and descriptors stay level.
-It needs Linux, redis-server and the Python package.
+It needs Linux, redis-server, PostgreSQL and the Python package.
 """
 
 import argparse
@@ -20,18 +20,20 @@ from pathlib import Path
 import bounds
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import postgres
 import redis_server
 
-STORES = ("memory", "folder", "redis", "cluster")
+STORES = ("memory", "folder", "redis", "postgres", "cluster")
 WORKERS = 3
 # For each store: the faults after which it may count as failed, and those that may add one limit to a window.
 MAY_FAIL = {
     "memory": (),
     "folder": ("pause worker",),
     "redis": ("pause server", "kill server", "end server"),
+    "postgres": ("pause server", "kill server", "end server"),
     "cluster": ("pause worker", "kill worker"),
 }
-MAY_ADD = {"memory": (), "folder": (), "redis": (), "cluster": ("pause worker", "kill worker")}
+MAY_ADD = {"memory": (), "folder": (), "redis": (), "postgres": (), "cluster": ("pause worker", "kill worker")}
 
 
 class Program:
@@ -54,6 +56,9 @@ class Program:
         if self.process.poll() != status:
             raise RuntimeError(f"a {self.role} has ended with {self.process.returncode}; see {self.folder}")
 
+    def send_signal(self, number: int) -> None:
+        self.process.send_signal(number)
+
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()
@@ -67,9 +72,9 @@ class Program:
     async def suffer(self, action: str, seconds: float) -> None:
         self.expect(None)
         if action == "pause":
-            self.process.send_signal(signal.SIGSTOP)
+            self.send_signal(signal.SIGSTOP)
             await asyncio.sleep(seconds)
-            self.process.send_signal(signal.SIGCONT)
+            self.send_signal(signal.SIGCONT)
             return
         if action == "kill":
             self.kill()
@@ -100,7 +105,32 @@ class Redis(Program):
             self.process = self.server.process
 
 
-def programs_of(store: str, folder: Path) -> list[Program]:
+class Postgres(Program):
+    """The workers commit synchronously, so a crash must cost no count."""
+
+    def __init__(self, folder: Path, server: postgres.Server) -> None:
+        super().__init__("server", folder, [])
+        self.server = server
+
+    async def start(self) -> None:
+        if not self.server.process or self.server.process.poll() is not None:
+            await asyncio.to_thread(self.server.start, "fsync=off")
+        assert self.server.process
+        self.process = self.server.process
+
+    def send_signal(self, number: int) -> None:
+        self.server.send_signal(number)
+
+    def kill(self) -> None:
+        self.server.stop(signal.SIGQUIT)
+        (self.folder / "server.log").write_text(self.server.log())
+
+    async def end(self) -> None:
+        await asyncio.to_thread(self.server.stop, signal.SIGINT)
+        self.expect(0)
+
+
+def programs_of(store: str, folder: Path, running: ExitStack) -> list[Program]:
     servers: list[Program] = []
     if store == "memory":
         addresses = ["memory://"]
@@ -109,6 +139,9 @@ def programs_of(store: str, folder: Path) -> list[Program]:
     elif store == "redis":
         redis = Redis(folder)
         servers, addresses = [redis], [redis.server.url] * WORKERS
+    elif store == "postgres":
+        server = running.enter_context(postgres.running("fsync=off"))
+        servers, addresses = [Postgres(folder, server)], [f"{server.url}?synchronous_commit=on"] * WORKERS
     else:
         members = [f"127.0.0.1:{redis_server.free_port()}" for _ in range(WORKERS)]
         addresses = [f"cluster://{','.join(members)}?listen={member}" for member in members]
@@ -142,8 +175,8 @@ async def measure(program: Program, until: float) -> dict[str, list[int]]:
 async def soak(store: str, folder: Path, seed: int, seconds: int) -> bool:
     """Prints the result for one store, and returns whether all bounds held."""
     folder.mkdir()
-    programs = programs_of(store, folder)
     with ExitStack() as running:
+        programs = programs_of(store, folder, running)
         for program in programs:
             running.callback(program.kill)
             await program.start()
