@@ -163,7 +163,8 @@ class Rule:
         if self._denies_missing_key:
             if not self.dry_run:
                 return await exchange.deny(request, (terms, None))
-            self._dry_run_log.write(self.name_of(limiter), request, None)
+            if not exchange.is_preview:
+                self._dry_run_log.write(self.name_of(limiter), request, None)
         elif self._missing_key_warning:
             report_once(self._missing_key_warning)
         self._reserve_names(exchange, terms)

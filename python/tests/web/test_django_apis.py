@@ -167,6 +167,19 @@ def test_retry_after_is_the_longest_wait_of_the_spent_throttles(foreign_wait, lo
     assert limits[2].limiter.remaining("192.0.2.1") == 1
 
 
+def test_a_dry_run_logs_nothing_for_a_request_that_an_earlier_throttle_has_denied(caplog):
+    spent = RateLimit("1/hour", name="spent", clock=ManualClock())
+    assert spent.limiter.check("192.0.2.1")
+    dry_run = RateLimit("1/hour", key=lambda _: None, on_missing_key="deny", dry_run=True)
+
+    class Page(views.APIView):
+        throttle_classes = (spent.drf, dry_run.drf)
+
+    with django_site("wsgi", [path("", Page.as_view())]) as app, caplog.at_level("INFO", "ratelimit"):
+        assert call(app).status == 429
+    assert "dry_run:" not in caplog.text
+
+
 def test_a_spent_throttle_adds_no_wait_to_a_denial_that_waiting_cannot_end():
     spent = RateLimit("1/hour", name="spent", clock=ManualClock())
     assert spent.limiter.check("192.0.2.1")
