@@ -37,7 +37,7 @@ test("another method calls no callback", async () => {
 });
 
 test("methods must be a list of tokens", () => {
-  for (const methods of ["POST", [], ["GET,POST"], [""], ["POST\n"], [1], null]) {
+  for (const methods of ["POST", [], ["GET,POST"], [""], ["*"], ["ALL"], ["POST\n"], [1], null]) {
     const message = `methods is ${JSON.stringify(methods)}, must be a list of HTTP methods, such as ["POST"]`;
     assert.throws(() => rateLimit(FIVE, { key, methods }), { message });
   }

@@ -108,9 +108,9 @@ test("Next: a denied request is charged only if it continues to a route", async 
   }
 });
 
-test("fetch: the outer limit is rolled back before onDenied, which cannot continue to a route", async () => {
+test("fetch: a request that continues to a route of Next stays charged", async () => {
   const outer = new Limiter(HARD);
-  const onDenied = () => Response.json(outer.remaining("ada"));
-  const handler = onFetch(outer, login)(onFetch("0/day", { key, onDenied })(assert.fail));
-  assert.equal(await (await handler(new Request("http://site/"))).json(), 3);
+  const handler = onFetch(outer, login)(onFetch("0/day", { key, onDenied: () => NextResponse.next() })(assert.fail));
+  await handler(new Request("http://site/"));
+  assert.equal(outer.remaining("ada"), 2);
 });

@@ -33,6 +33,13 @@ class Returned:
         self.store = store
 
 
+class Owner:
+    """The limiters that a `Limits` group has created in one store, over all its configurations."""
+
+    def __init__(self) -> None:
+        self.limiters: WeakSet[SharedLimiter] = WeakSet()
+
+
 class InUse:
     """A weak set of limiters. It reopens those that a plan function has returned, whose counters outlive them."""
 
@@ -57,6 +64,13 @@ class InUse:
             limits[identity] = Returned(store, max_identities)
         else:
             self.has_overflowed = True
+
+    def forget(self, owner: "Owner") -> None:
+        """Forgets a store that its group has left, which may be the one of production."""
+        for identity in self._returned.pop(owner, {}):
+            for of_plan in list(self._returned.values()):
+                of_plan.pop(identity, None)
+        self._limiters -= owner.limiters
 
     def clear(self) -> None:
         self._limiters.clear()

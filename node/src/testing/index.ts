@@ -11,6 +11,8 @@ export interface TestOptions {
 }
 
 function isEverything(options: TestOptions): boolean {
+  // `beforeEach(clearLimits)` passes the test's context, which in Vitest is a function.
+  if (typeof options === "function") return false;
   checkOptions(options, "everything");
   const { everything = false } = options;
   return typeof everything === "boolean" ? everything : wrongType("everything", everything, "true or false");

@@ -38,6 +38,7 @@ export type Handler<R, A extends readonly unknown[]> = (request: R, ...others: A
 
 /** The parts of a platform that are common to all runtimes with a standard `Request`. */
 export const standard = {
+  canWaive: true,
   method: ({ method }: Request) => method,
   path: ({ url }: Request) => new URL(url).pathname,
   lines({ headers }: Request, name: string): string[] {
@@ -62,7 +63,7 @@ export function limitHandlers<R extends Request, C>(
   async function deny(request: R, { refusal, decision, onDenied, waive }: Denial<FetchOptions<R, C>>): Promise<Response> {
     if (onDenied !== undefined && decision !== null) {
       const own = customDenial(await onDenied(request, decision), refusal);
-      if (platform.canWaive && own?.ok && continuesToRoute(own)) waive();
+      if (own?.ok && continuesToRoute(own)) waive();
       if (own !== undefined) return own;
       noResponse(limit.warn, '() => new Response("slow down")');
     }

@@ -9,7 +9,6 @@ export * from "./exports.js";
 /** Next does not expose the peer address. */
 const next: Platform<NextRequest, unknown> = {
   ...standard,
-  canWaive: true,
   hasAddress: false,
   address: () => undefined,
   peer: () => undefined,

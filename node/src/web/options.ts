@@ -195,7 +195,7 @@ export function checkLimitOptions<R, C>(
   const { cost = 1, refundIf, onMissingKey = "allow", name, names, store } = options;
   checkTypes(options, "boolean", "dryRun", "countPreflight", "enabled", "perRoute");
   checkTypes(options, "function", "skip", "onDenied");
-  if (options.methods !== undefined) checkMethods(options.methods);
+  if (options.methods !== undefined) checkMethods(options.methods, warn);
   const isCost = typeof cost === "function" || (Number.isInteger(cost) && cost > 0 && cost < 2 ** 32);
   if (!isCost) wrongType("cost", cost, "a function or an integer from 1 to 4294967295");
   if (refundIf !== undefined && typeof refundIf !== "function") {
@@ -221,9 +221,12 @@ export function checkLimitOptions<R, C>(
   }
 }
 
-function checkMethods(methods: unknown): void {
-  const isToken = (method: unknown) => typeof method === "string" && /^[\w!#$%&'*+.^`|~-]+$/.test(method);
-  if (Array.isArray(methods) && methods.length > 0 && methods.every(isToken)) return;
+function checkMethods(methods: unknown, warn: Warn): void {
+  const isToken = (method: unknown) => typeof method === "string" && /^(?!(all|any|unsafe)$)[a-z][a-z_-]*$/i.test(method);
+  if (Array.isArray(methods) && methods.length > 0 && methods.every(isToken)) {
+    const rare = methods.find((method) => !/^(get|head|post|put|patch|delete|options|trace|connect|query)$/i.test(method));
+    return rare && warn("wrong_option", `methods has "${rare}", which is not a standard method. Check its spelling`);
+  }
   const shown = Array.isArray(methods) ? `[${methods.map(show).join(", ")}]` : show(methods);
   misuse("methods", `methods is ${shown}, must be a list of HTTP methods, such as ["POST"]`);
 }

@@ -50,15 +50,18 @@ def role_of(function: Any, first: object, request: Any) -> Role:
     return Role.DELEGATE if is_handler and isinstance(instance, View) else Role.UNKNOWN
 
 
-def markable(view: Any, method: str) -> tuple[Any, ...]:
-    """Returns the objects on which `@exempt` or a limit can have marked a route."""
+def parts_of(view: Any, method: str) -> tuple[Any, tuple[Any, ...]]:
+    """Returns a view's class or None, and the objects on which `@exempt` or a limit can have marked its route."""
     view_class, action = class_and_action(view, method)
     if view_class is not None:
         handler = handler_of(view_class, action)
-        return view, view_class, handler, function_of_api_view(handler)
+        return view_class, (view, view_class, function_of_api_view(handler) or handler)
     if operation := operation_of(view, method):
-        return view, operation.run, *layers(operation.view_func)
-    return (view,)
+        return None, (view, operation.run, *layers(operation.view_func))
+    return None, (view,)
+
+
+cached_parts = functools.lru_cache(maxsize=4096)(parts_of)
 
 
 def plain_route(match: Any) -> str:
@@ -77,7 +80,9 @@ def plain_route(match: Any) -> str:
 def class_and_action(view: Any, method: str) -> tuple[Any, str]:
     """Returns a view's class or None, and the HTTP method or, in a viewset of REST framework, its action."""
     view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
-    return view_class, getattr(view, "actions", {}).get(method.lower(), method)
+    actions = getattr(view, "actions", {})
+    # A viewset maps HEAD only at its first request.
+    return view_class, actions.get("get" if method == "HEAD" and "head" not in actions else method.lower(), method)
 
 
 def function_of_api_view(handler: Any) -> Any:

@@ -2,7 +2,7 @@
 
 import functools
 import os
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any, cast
 
 from django.conf import ENVIRONMENT_VARIABLE, settings
@@ -25,12 +25,16 @@ class DjangoLimits(Limits):
 
     _advice = f'Set {DEFAULTS} = {{"store": ...}}'
 
-    def _read_setting(self) -> None:
+    def _read_setting(self, below: Collection[str] = ()) -> None:
+        """Applies the setting. Only the sources in `below` win over it."""
         given = getattr(settings, DEFAULTS, {})
         if not isinstance(given, Mapping):
             raise ImproperlyConfigured(f'{DEFAULTS} is {type(given).__name__}, must be a dict such as {{"store": URL}}')
         try:
-            super()._set("settings", given)
+            with self._lock:
+                others = {name: layer for name, layer in self._layers.items() if name != "settings"}
+                newer = {name: others.pop(name) for name in below}
+                self._apply({**others, "settings": given, **newer}, is_open=True)
         except (TypeError, ValueError) as error:
             raise ImproperlyConfigured(f"{DEFAULTS}: {error}") from error
 
@@ -46,11 +50,17 @@ class DjangoLimits(Limits):
 
 
 group = DjangoLimits()
+overridden: list[list[str]] = []
+"""For each active `override_settings`, the sources of options that won over the setting before it."""
 
 
-def follow_setting(setting: str, **_: Any) -> None:
-    if setting == DEFAULTS:
-        group._read_setting()
+def follow_setting(setting: str, enter: bool = True, **_: Any) -> None:
+    if setting != DEFAULTS:
+        return
+    if enter:
+        sources = list(group._layers)
+        overridden.append(sources[sources.index("settings") + 1 :] if "settings" in sources else [])
+    group._read_setting(overridden.pop() if overridden and not enter else ())
 
 
 setting_changed.connect(follow_setting)

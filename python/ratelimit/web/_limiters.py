@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from typing import Any, TypeAlias
 
 from .._disabled import always_allowing
-from .._in_use import InUse
+from .._in_use import InUse, Owner
 from .._limiter import Limiter
 from .._ratelimit import DEFAULT_MAX_IDENTITIES, Policy, _expect_several_policies
 from .._shared import SharedLimiter, require_memory, shared
@@ -24,9 +24,8 @@ in_use = InUse()
 class Limiters:
     """A factory for limiters with the options of one `RateLimit`."""
 
-    def __init__(self, options: Options, prefix: str | None = None, group: object = None) -> None:
-        self.group = group
-        """The `Limits` that replaces these limiters when it is configured again. Their counters outlive them."""
+    def __init__(self, options: Options, prefix: str | None = None, owner: Owner | None = None) -> None:
+        self._owner = owner
         self.options: dict[str, Any] = {
             name: value for name, value in options.items() if name in LIMITER_OPTIONS and value is not None
         }
@@ -46,9 +45,13 @@ class Limiters:
 
     def make(self, policies: Policies, suffix: str = "") -> AnyLimiter:
         """Creates a limiter. In a store, it is named after the limit plus `suffix`."""
-        if "store" in self.options:
-            return shared(policies, name=self._name + suffix, **self.options)
-        return Limiter(policies, **self.options)
+        if "store" not in self.options:
+            return Limiter(policies, **self.options)
+        limiter = shared(policies, name=self._name + suffix, **self.options)
+        if self._owner:
+            self._owner.limiters.add(limiter)
+            in_use.add(limiter, self._owner)
+        return limiter
 
     def of_plan(self, given: Policies) -> AnyLimiter:
         """Returns the one limiter for these policies, however they are spelled. Thread-safe."""

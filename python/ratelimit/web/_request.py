@@ -65,6 +65,10 @@ class Request(ABC):
         """Returns whether the limit is a middleware or belongs to the route. Otherwise the handler is running."""
         return True
 
+    def is_site_wide(self) -> bool:
+        """Returns whether the limit is the middleware of a whole application, in ASGI or Django."""
+        return False
+
     def is_preflight(self) -> bool:
         """Returns whether this is a CORS preflight request."""
         return self.method == "OPTIONS" and bool(self.lines(ORIGIN)) and bool(self.lines(REQUESTED_METHOD))

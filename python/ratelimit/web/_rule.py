@@ -176,7 +176,7 @@ class Rule:
             track_limiter(original)
         if only_counts(original):
             self._require_no_refund()
-        in_use.add(original, self.limiters.group or (self if isinstance(self.limit, Callback) else None))
+        in_use.add(original, self if isinstance(self.limit, Callback) else None)
         return limiter, self._terms_of(limiter), limiter._is_shared
 
     def _terms_of(self, limiter: AnyLimiter) -> _Terms:

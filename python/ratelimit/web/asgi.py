@@ -77,6 +77,9 @@ class AsgiRequest(ScopeRequest):
                 self._given = with_method(requests.HTTPConnection(self._scope))
         return self._given
 
+    def is_site_wide(self) -> bool:
+        return "router" not in self._scope
+
     def find_route(self) -> Route:
         support, middleware = starlette_support(), getattr(self, "middleware", None)
         route: Route | None = support and support.find_route(self._scope, middleware and middleware.app)

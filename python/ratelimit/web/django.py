@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import Callable
-from inspect import isawaitable
+from inspect import isawaitable, isfunction
 from typing import Any, ParamSpec, TypeVar, cast
 
 from asgiref.sync import iscoroutinefunction, markcoroutinefunction, sync_to_async
@@ -16,7 +16,15 @@ from django.views.static import serve
 
 from .._guard import RateLimited
 from ..exception import RateLimitException
-from ._django_routes import Role, class_and_action, instance_of, markable, operation_of, plain_route, role_of
+from ._django_routes import (
+    Role,
+    cached_parts,
+    instance_of,
+    operation_of,
+    parts_of,
+    plain_route,
+    role_of,
+)
 from ._django_settings import check_setting_is_used, group, limit_of_settings
 from ._function import run
 from ._report import report_once
@@ -54,6 +62,9 @@ class DjangoRequest(EnvironRequest):
                 return separate
         return joined
 
+    def is_site_wide(self) -> bool:
+        return type(self) is DjangoRequest
+
     def find_route(self) -> Route:
         request = self._given
         urls = getattr(request, "urlconf", None) or getattr(settings, "ROOT_URLCONF", None)
@@ -64,7 +75,7 @@ class DjangoRequest(EnvironRequest):
         if not match:
             return NO_ROUTE
         view = match.func
-        view_class, _ = class_and_action(view, self.method)
+        view_class, marked = (cached_parts if isfunction(view) else parts_of)(view, self.method)
         throttles = getattr(view, "initkwargs", {}).get("throttle_classes", getattr(view_class, "throttle_classes", ()))
         limits = (
             [getattr(throttle, "__self__", None) or getattr(throttle, "_limit", None) for throttle in throttles]
@@ -76,7 +87,7 @@ class DjangoRequest(EnvironRequest):
         # i18n_patterns prefixes the route with the language, which would give each language its own counter.
         name = plain_route(match).removeprefix(f"{getattr(request, 'LANGUAGE_CODE', '')}/")
         of_throttles = Exemption.OVERRIDABLE if is_replaced else Exemption.NONE
-        exemption = max(of_throttles, exemption_of(self.method, *markable(view, self.method)))
+        exemption = max(of_throttles, exemption_of(self.method, *marked))
         return Route(f"/{name}", exemption, is_static, f"/{name}")
 
 

@@ -6,9 +6,10 @@ from threading import RLock
 from typing import TYPE_CHECKING, Any, cast
 from weakref import WeakSet
 
+from .._in_use import Owner
 from .._limiter import Limiter
 from .._ratelimit import Policy
-from .._shared import SharedLimiter
+from .._shared import SharedLimiter, shared
 from ._limiters import LIMITER_OPTIONS, IdleLimiters, Limiters, Policies, in_use
 from ._report import report_once
 from ._request import Request
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from flask import Flask
     from typing_extensions import Unpack
 
+MEMORY = "memory://"
 MAX_CACHED_LIMITERS = 1024
 """The cache of `Limits.shared` is emptied at this size. The counters stay in the store."""
 
@@ -30,8 +32,8 @@ NOT_CONFIGURED = (
     "{}, and call limits.shared(...) where you check it, not at import"
 )
 STORE_DROPPED = (
-    "not_configured: configure replaces its earlier call, which had the store, so the group now counts in the memory "
-    "of this process. Pass store again"
+    "not_configured: a configuration without a store has replaced one that had it, so the group now counts in the "
+    'memory of this process. Give the store again, or "memory://"'
 )
 
 groups: "WeakSet[Limits]" = WeakSet()
@@ -68,13 +70,14 @@ class Limits:
     """
 
     _advice = "Call limits.configure(store=...) at startup"
+    _had_store = False
 
     def __init__(self, **defaults: "Unpack[GroupOptions]") -> None:
         self._lock = RLock()
         self._limits: WeakSet[GroupLimit] = WeakSet()
         self._layers: dict[str, Mapping[str, Any]] = {"constructor": defaults}
         """The options by where they came from, oldest first."""
-        self._configuration = Configuration(self, defaults, is_open=False)
+        self._configuration = Configuration(defaults, is_open=False, earlier=None)
         groups.add(self)
 
     def limit(self, limit: "Policies | Limiter | SharedLimiter | Plans", **options: "Unpack[Options]") -> RateLimit:
@@ -124,10 +127,7 @@ class Limits:
             TypeError: An option is unknown, has the wrong type, or conflicts with one of a limit.
             OSError: The directory of a file store cannot be used.
         """
-        had_store = self._configuration.defaults.get("store") not in (None, "memory://")
         self._set("configure", options)
-        if had_store and "store" not in self._configuration.defaults:
-            report_once(STORE_DROPPED)
 
     def init_app(self, app: "Flask") -> None:
         """Configures the group from a Flask application's settings, which have Flask-Limiter's names.
@@ -161,16 +161,27 @@ class Limits:
         """Replaces the options from one source, which now win over the others, and opens the store."""
         with self._lock:
             layers = {name: layer for name, layer in self._layers.items() if name != source} | {source: options}
-            merged = {name: value for layer in layers.values() for name, value in layer.items()}
-            configuration = Configuration(self, merged, is_open=True)
-            rules = [(limit, limit._rule_in(configuration)) for limit in self._limits]
-            for limit, rule in rules:
-                limit._use(rule)
-            self._layers, self._configuration = layers, configuration
+            self._apply(layers, is_open=source != "attribute" or self._configuration.is_open)
+
+    def _apply(self, layers: dict[str, Mapping[str, Any]], is_open: bool) -> None:
+        # `store=None`, as from an unset environment variable, does not remove another source's store.
+        given = [item for layer in layers.values() for item in layer.items() if item != ("store", None)]
+        earlier = self._configuration
+        configuration = Configuration(dict(given), is_open, earlier)
+        rules = [(limit, limit._rule_in(configuration)) for limit in self._limits]
+        for limit, rule in rules:
+            limit._use(rule)
+        self._layers, self._configuration = layers, configuration
+        if configuration.in_store is not earlier.in_store:
+            in_use.forget(earlier.in_store)
+        if configuration.store is not None:
+            self._had_store = configuration.store != MEMORY
+        elif self._had_store and configuration.is_enabled:
+            report_once(STORE_DROPPED)
 
     def _open_if_configured(self) -> None:
         with self._lock:
-            if not self._configuration.is_open and self._configuration.defaults.get("store") is not None:
+            if not self._configuration.is_open and self._configuration.store is not None:
                 self._set("first use", {})
 
     def _opened(self) -> "Configuration":
@@ -188,8 +199,7 @@ class Limits:
 class Configuration:
     """The validated options of a group between two calls of `configure`, and the limiters that it has handed out."""
 
-    def __init__(self, group: Limits, options: Mapping[str, Any], is_open: bool) -> None:
-        self._group = group
+    def __init__(self, options: Mapping[str, Any], is_open: bool, earlier: "Configuration | None") -> None:
         self.defaults = dict(options)
         self.prefix = self.defaults.pop("prefix", None)
         if not isinstance(self.prefix, str | None):
@@ -201,10 +211,15 @@ class Configuration:
         self.is_open = is_open
         self.is_active = is_open and self.is_enabled
         self._limiters: dict[object, SharedLimiter] = {}
+        self.store = self.defaults.get("store")
+        self._in_memory: Owner = earlier._in_memory if earlier else Owner()
+        self.in_store: Owner = (
+            earlier.in_store if earlier and self.is_active and earlier.store == self.store else Owner()
+        )
         # Raises here what the group's first limit would raise.
         probe = self._complete({"name": "group"})
         rule_of("1/day", IdleLimiters(probe), probe)
-        self._factory(probe).make("1/day", "-probe")
+        self._validate_store(probe.get("store"))
 
     def rule_of(self, limit: Any, own: Options) -> Rule:
         if isinstance(limit, (Limiter, SharedLimiter)):
@@ -225,20 +240,23 @@ class Configuration:
             if len(self._limiters) >= MAX_CACHED_LIMITERS:
                 self._limiters.clear()
             limiter = self._limiters.setdefault(key, cast(SharedLimiter, factory.make(policies)))
-            in_use.add(limiter, factory.group)
         return limiter
 
     def _complete(self, own: Mapping[str, Any]) -> Options:
         options = {**self.defaults, **own}
-        return cast(Options, options | {"store": "memory://"} if options.get("store") is None else options)
+        return cast(Options, options | {"store": MEMORY} if options.get("store") is None else options)
 
     def _factory(self, options: Options) -> Limiters:
         if self.is_active:
-            return Limiters(options, self.prefix, self._group)
-        # A limiter of any other store connects at its first call, so creating one only validates the URL.
-        if self.is_enabled and not re.match(r"(?i)\s*(file|cluster|memory)://", str(options.get("store"))):
-            Limiters(options, self.prefix).make("1/day", "-probe")
+            return Limiters(options, self.prefix, self._in_memory if options.get("store") == MEMORY else self.in_store)
+        self._validate_store(options.get("store"))
         return IdleLimiters(options, self.prefix)
+
+    def _validate_store(self, store: Any) -> None:
+        # Other stores connect at a limiter's first call, so creating one only reads the URL.
+        opens_at_once = re.match(r"(?i)\s*(file|cluster)://", str(store))
+        if self.is_enabled and (self.is_open or not opens_at_once):
+            shared("1/day", name="group-probe", store=store)
 
 
 class GroupLimit(RateLimit):

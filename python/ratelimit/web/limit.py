@@ -320,6 +320,9 @@ class RateLimit:
         if disabled_blocks or not self.enabled or (rule.methods and not self._applies_to(request.method)):
             return rule.bypass(exchange)
         if self._override_defaults:
+            # A group passes the option on to the site's limit too, which remains a default.
+            if is_default and request.is_site_wide() and self._is_waived(request):
+                return rule.bypass(exchange)
             if exchange.has_default and not rule.dry_run:
                 report_once(NOT_REPLACED)
         elif is_default:

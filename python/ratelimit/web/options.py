@@ -86,6 +86,9 @@ def check_options(options: Mapping[str, Any]) -> None:
     for name in ("dry_run", "count_preflight"):
         if options.get(name) and options[name] != 1:
             report_once(f"wrong_option: {name} is {options[name]!r}, which counts as True. Write True or False")
+    for method in options.get("methods") or ():
+        if not re.fullmatch("(?i)get|head|post|put|patch|delete|options|trace|connect|query", method):
+            report_once(f"wrong_option: methods has {method!r}, which is not a standard method. Check its spelling")
     if options.get("name") and options.get("names") and options.get("store") is None:
         report_once(f"ignored_option: name is {options['name']!r}, but clients see names. Give only one of the two")
 
@@ -122,7 +125,11 @@ def is_list_of(kind: type, given: object) -> bool:
 
 def are_methods(given: Any) -> bool:
     is_list = isinstance(given, Collection) and not isinstance(given, str) and is_list_of(str, given)
-    return is_list and len(given) > 0 and all(re.fullmatch("[A-Za-z][A-Za-z_-]*", method) for method in given)
+    return (
+        is_list
+        and len(given) > 0
+        and all(re.fullmatch("(?ai)(?!(all|any|unsafe)$)[a-z][a-z_-]*", method) for method in given)
+    )
 
 
 def methods_of(given: Collection[str] | None) -> frozenset[str] | None:

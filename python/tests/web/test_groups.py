@@ -160,6 +160,41 @@ def test_clear_limits_reaches_a_group(redis, name):
     assert limits.shared("sliding 1/day", name=name).allow("ada")
 
 
+@pytest.mark.parametrize("for_tests", [{"store": "memory://"}, {"enabled": False}])
+def test_clear_limits_spares_a_store_that_the_group_has_left(redis, name, for_tests):
+    limits = Limits(store=redis.url)
+    plan = limits.limit(lambda: "sliding 1/day", name=name)
+    kept = [limits.limit("sliding 1/day", name=name).limiter, limits.shared("sliding 1/day", name=name)]
+    app = app_of(plan)
+    assert passed(app) == 1
+    limits.configure(**for_tests)
+    clear_limits()
+    assert kept[0].remaining("192.0.2.1") == 0
+
+
+def test_a_group_never_loses_its_store_in_silence(redis, caplog):
+    limits = Limits(store=redis.url)
+    limits.configure(store=None)
+    assert limits.shared("1/day", name="mail")._is_shared
+    limits, first = Limits(), flask.Flask("first")
+    limits.enabled = True
+    with warns(caplog, "not_configured"):
+        limits.shared("1/day", name="mail")
+    first.config["RATELIMIT_STORAGE_URI"] = redis.url
+    limits.init_app(first)
+    with warns(caplog, "not_configured"):
+        limits.init_app(flask.Flask("second"))
+
+
+def test_the_end_of_an_override_restores_a_later_configuration():
+    with override_settings(RATELIMIT_DEFAULTS={"enabled": False}):
+        of_django.configure(enabled=True)
+        with override_settings(RATELIMIT_DEFAULTS={"enabled": False}):
+            assert not of_django.enabled
+        assert of_django.enabled
+        of_django.configure()
+
+
 def test_flask_reads_the_settings_of_flask_limiter(redis, name, caplog):
     limits = Limits(override_defaults=True)
     limits.configure(key=by_header("x-key"))

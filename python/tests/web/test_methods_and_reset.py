@@ -9,7 +9,7 @@ from django.utils.decorators import method_decorator
 from django.views import View
 from interfaces import call, django_site, passed, warns
 
-from ratelimit.web import RateLimit, RateLimitMiddleware
+from ratelimit.web import Limits, RateLimit, RateLimitMiddleware
 
 METHODS = ["GET", "HEAD", "POST", "PUT"]
 
@@ -65,13 +65,24 @@ def test_another_method_calls_no_function_and_a_plan_keeps_its_methods(site):
     assert (passed(app), passed(app, method="PUT")) == (8, 1)
 
 
+def test_a_misspelled_method_warns(caplog):
+    with warns(caplog, "wrong_option"):
+        RateLimit("1/day", methods=["POTS"])
+
+
+def test_a_site_limit_remains_a_default_if_its_group_overrides_defaults(site, request):
+    limits = Limits(store="memory://", prefix=request.node.name, per_route=True, override_defaults=True)
+    app = site(limits.limit("sliding 2/day", name="site"), [limits.limit("sliding 4/day", name="own", methods=["PUT"])])
+    assert (passed(app), passed(app, method="PUT")) == (2, 4)
+
+
 def test_a_method_in_lower_case_does_not_escape():
     app = flask.Flask("app")
     app.post("/")(RateLimit("sliding 1/day", methods=["POST"]).flask(lambda: ""))
     assert passed(app, method="post") == 1
 
 
-@pytest.mark.parametrize("methods", ["POST", [], ["GET,POST"], [""], ["*"], [1], iter(["GET"])], ids=range(7))
+@pytest.mark.parametrize("methods", ["POST", [], ["GET,POST"], [""], ["*"], ["ALL"], [1], iter(["GET"])], ids=range(8))
 def test_wrong_methods_are_an_error(methods):
     with pytest.raises(TypeError, match=r'methods is .*, must be a list of HTTP methods, such as \["POST"\]'):
         RateLimit("1/day", methods=methods)
