@@ -1,10 +1,10 @@
-//! Workloads in which calls over several limiters compete, without faults. Each checks what fairness promises for it.
+//! Workloads in which calls compete. Each checks a promise that the history of a random workload cannot show.
 //!
 //! A seed chooses the algorithms, the store, its latency, the options and the order of each call's parts.
 
 use crate::history::{CallRecord, History};
 use crate::random::Random;
-use crate::scenario::{Action, Handle, MANY_KEYS, Options, Part, START_MS, Scenario, StoreKind, Verb};
+use crate::scenario::{Action, Fault, Handle, MANY_KEYS, Options, Outage, Part, START_MS, Scenario, StoreKind, Verb};
 use crate::{reports, variable, world};
 use ratelimit_core::Policy;
 use ratelimit_core::driver::OnFailure;
@@ -82,6 +82,14 @@ impl Workload {
     fn open_any(&mut self, limit: u32, window_ms: u64) -> usize {
         let algorithm = self.random.pick(&["", "sliding ", "bucket "]);
         self.open(&format!("{algorithm}{limit}/{window_ms}ms"), None)
+    }
+
+    /// Makes the store fail for the whole workload.
+    fn kill_store(&mut self) {
+        self.scenario.store = self.random.pick(&[StoreKind::Connections, StoreKind::Objects]);
+        self.scenario.faults.push(Fault::DeadShard);
+        let until_ms = START_MS + MINUTE_MS;
+        self.scenario.outages.push(Outage { fault: Fault::DeadShard, shard: 0, from_ms: START_MS, until_ms });
     }
 
     /// Adds a call. Each part is a handle, a key and a cost. Calls must be added in the order of their times.
@@ -251,5 +259,37 @@ fn the_cost_of_a_call_does_not_grow_with_the_number_of_waiters() {
         println!("round trips and polls of 100 calls: {few:?} with 100 waiters, {many:?} with 1,000");
         assert!(many.0 <= few.0 * 3 / 2 && many.0 <= 700, "round trips");
         assert!(many.1 <= few.1 * 3 / 2, "polls");
+    });
+}
+
+#[test]
+fn a_waiter_whose_turn_comes_just_before_its_timeout_is_served() {
+    Workload::each(100, |mut workload| {
+        if workload.random.one_in(3) {
+            workload.kill_store();
+        }
+        let (limit, verb) =
+            (workload.open("sliding 1/3s", None), workload.random.pick(&[Verb::Consume, Verb::ConsumeAll]));
+        let gap_ms = workload.random.pick(&[0, 200]);
+        workload.call(0, verb, &[(limit, 0, 1)], None);
+        for turn in 1..4 {
+            let (at_ms, slack_ms) = (200 + turn * gap_ms, 3 * (turn + 1) * workload.round_trip_ms() + 1);
+            workload.call(at_ms, verb, &[(limit, 0, 1)], Some(turn * 3_000 + slack_ms - at_ms));
+        }
+        workload.run(|_, calls| assert_all_pass_within(calls, MINUTE_MS));
+    });
+}
+
+#[test]
+fn permits_that_return_to_the_fallback_wake_a_waiter() {
+    Workload::each(60, |mut workload| {
+        workload.kill_store();
+        let parts = [(workload.open("sliding 1/30s", None), 0, 1)];
+        let verb = workload.random.pick(&[Verb::Refund, Verb::Settle, Verb::RollBack, Verb::Reset]);
+        workload.call(0, Verb::Consume, &parts, None);
+        workload.call(2_000, Verb::Consume, &parts, None);
+        workload.call(5_000, verb, &parts, None);
+        let longest_ms = 3_000 + 2 * workload.round_trip_ms();
+        workload.run(|_, calls| assert_all_pass_within(&calls[..2], longest_ms));
     });
 }
