@@ -8,6 +8,9 @@ use crate::requests::{Query, ReadLog, Request, Requests};
 use crate::source::Source;
 use indicatif::ProgressBar;
 
+/// How many logs keep their file open. The usual soft limit is 256 descriptors on macOS, and 1,024 on Linux.
+const MAX_DESCRIPTORS: usize = 200;
+
 /// Several logs that are read together.
 #[derive(Debug)]
 pub(crate) struct Merge<'a> {
@@ -37,7 +40,7 @@ impl<'a> Merge<'a> {
         let log = |source: Source| {
             let is_opened_again = !is_only && source.is_repeatable();
             let bar = if is_opened_again { &ProgressBar::hidden() } else { progress };
-            let requests = Requests::open(source.clone(), query, bar)?;
+            let requests = Requests::open(source.clone(), query, bar, true)?;
             let next_ms = requests.next_ms();
             Ok(match next_ms {
                 Some(_) if is_opened_again => Log { source, next_ms, open: None, read: None },
@@ -53,10 +56,12 @@ impl<'a> Merge<'a> {
         let times = || self.logs.iter().enumerate().filter_map(|(index, log)| Some((log.next_ms?, index)));
         let Some((_, index)) = times().min() else { return Ok(false) };
         let others_ms = times().filter(|(_, other)| *other != index).map(|(next_ms, _)| next_ms).min();
+        let open_logs = || self.logs.iter().filter(|log| log.open.is_some()).count();
+        let has_descriptor = self.logs[index].open.is_some() || open_logs() < MAX_DESCRIPTORS;
         let log = &mut self.logs[index];
         let mut requests = match log.open.take() {
             Some(requests) => requests,
-            None => Box::new(Requests::open(log.source.clone(), self.query, self.progress)?),
+            None => Box::new(Requests::open(log.source.clone(), self.query, self.progress, has_descriptor)?),
         };
         requests.take(others_ms.unwrap_or(u64::MAX), |key, request| take(index, key, request))?;
         log.next_ms = requests.next_ms();

@@ -93,10 +93,15 @@ struct Parser<'a> {
 
 impl<'a> Requests<'a> {
     /// Opens a log and reads its first requests.
-    pub(crate) fn open(source: Source, query: &'a Query<'a>, progress: &ProgressBar) -> Result<Requests<'a>, Failure> {
+    pub(crate) fn open(
+        source: Source,
+        query: &'a Query<'a>,
+        progress: &ProgressBar,
+        holds_descriptor: bool,
+    ) -> Result<Requests<'a>, Failure> {
         let mut fields = query.keys.fields().to_vec();
         fields.extend(query.cost.map(|name| Field::Named(name.to_owned())));
-        let lines = source.open(progress)?;
+        let lines = source.open(progress, holds_descriptor)?;
         let log = ReadLog {
             source,
             layout: None,

@@ -8,7 +8,7 @@ use indicatif::ProgressBar;
 use same_file::Handle;
 use std::fmt;
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 /// One log as the command line names it.
@@ -62,10 +62,14 @@ impl Source {
         matches!(self, Source::File(path) if path.is_file())
     }
 
-    /// Opens the log. `progress` counts the file's bytes before decompression.
-    pub(crate) fn open(&self, progress: &ProgressBar) -> Result<Lines, Failure> {
+    /// Opens the log. `progress` counts the file's bytes before decompression. Without `holds_descriptor`, a regular
+    /// file is open only during each read.
+    pub(crate) fn open(&self, progress: &ProgressBar, holds_descriptor: bool) -> Result<Lines, Failure> {
         let raw: Box<dyn Read> = match self {
             Source::Stdin => Box::new(io::stdin().lock()),
+            Source::File(path) if !holds_descriptor => {
+                Box::new(BufReader::new(ReopenedFile { path: path.clone(), offset: 0 }))
+            }
             Source::File(path) => Box::new(File::open(path).map_err(Failure::at(path))?),
         };
         match unpack::text(Box::new(progress.wrap_read(raw))) {
@@ -80,6 +84,21 @@ impl Source {
     /// Creates the failure of reading this log.
     pub(crate) fn failed(&self, error: io::Error) -> Failure {
         Failure::Io(self.to_string(), error)
+    }
+}
+
+struct ReopenedFile {
+    path: PathBuf,
+    offset: u64,
+}
+
+impl Read for ReopenedFile {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut file = File::open(&self.path)?;
+        file.seek(SeekFrom::Start(self.offset))?;
+        let length = file.read(buffer)?;
+        self.offset += length as u64;
+        Ok(length)
     }
 }
 

@@ -38,6 +38,8 @@ struct Variable {
     until: Vec<u8>,
     /// The variable is between quotes.
     is_quoted: bool,
+    /// Its value is a whole time, not just a date or a time of day.
+    is_time: bool,
 }
 
 impl Template {
@@ -62,7 +64,11 @@ impl Template {
                 return Err(format!("there must be text between ${name} and the variable before it"));
             }
             let is_quoted = before.ends_with(b"\"") && until.starts_with('"');
-            template.variables.push(Variable { name: name.to_owned(), until: until.into(), is_quoted });
+            template.variables.push(Variable { name: name.to_owned(), until: until.into(), is_quoted, is_time: false });
+        }
+        let is_split = ["date", "time"].iter().all(|half| template.variables.iter().any(|it| it.name == *half));
+        for Variable { name, is_time, .. } in &mut template.variables {
+            *is_time = TIMES.contains(&&name[..]) && !(is_split && matches!(&name[..], "date" | "time"));
         }
         if !Columns::new(&template.names(), &[], None).has_time() {
             return Err("the time is missing: add $time_local, $time_iso8601, $msec or $date and $time".to_owned());
@@ -110,7 +116,7 @@ impl Template {
         let mut ends = memmem::find_iter(text, until);
         match self.variables.get(index + 1) {
             // A user name can contain the text that follows it. Then no time follows.
-            Some(next) if TIMES.contains(&&next.name[..]) => ends
+            Some(next) if next.is_time => ends
                 .find(|&end| {
                     let after = &text[end + until.len()..];
                     let start = &after[..after.len().min(LONGEST_TIME)];
@@ -245,6 +251,17 @@ mod tests {
         assert_eq!(values(nginx, line).unwrap(), expected);
         assert_eq!(values(nginx, "203.0.113.7 - -"), None);
         assert_eq!(values("$remote_addr:$remote_port $msec", "2001:db8::1:80 1").unwrap(), ["2001:db8::1", "80", "1"]);
+    }
+
+    #[test]
+    fn a_later_number_is_not_taken_for_half_of_a_time() {
+        for (template, line) in [
+            ("$date $time $pid $path", "2026-05-17 10:05:01 25746 /a"),
+            ("$level $date $time $pid $path", "info 2026-05-17 10:05:01 1779012301 /a"),
+            ("$level $time $pid $date", "info 10:05:01 25746 2026-05-17"),
+        ] {
+            assert_eq!(values(template, line).unwrap(), line.split(' ').collect::<Vec<_>>());
+        }
     }
 
     #[test]

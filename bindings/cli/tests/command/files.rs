@@ -166,3 +166,16 @@ fn a_line_far_ahead_of_its_neighbours_is_left_out_and_reported() {
         assert!(first["reason"].as_str().unwrap().starts_with("left out: 2016-05-17 "), "{first}");
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn more_logs_can_overlap_than_there_are_descriptors() {
+    let log = |lines: u32| (0..lines).map(|line| common("192.0.2.1", line * 59 / lines)).collect::<String>();
+    let mut paths: Vec<_> = (0..300).map(|number| file(&format!("files-many-{number}.log"), log(3))).collect();
+    paths.extend([file("files-many-long.log", log(5_000)), file("files-many.gz", gzip(&log(100)))]);
+    let script = r#"ulimit -n 256 && exec "$0" replay --json --limit 1/day "$@""#;
+    let mut shell = std::process::Command::new("bash");
+    let output = shell.args(["-c", script, env!("CARGO_BIN_EXE_ratelimit")]).args(paths).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(serde_json::from_slice::<Value>(&output.stdout).unwrap()["requests"], json!(6_000));
+}
