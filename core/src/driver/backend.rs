@@ -98,6 +98,12 @@ pub trait Backend: Shared {
         Transport::Shards(1)
     }
 
+    /// Returns how many keys of one `check_many` may be in flight on the store's connections. A healthy store decides
+    /// that many in a small part of a deadline.
+    fn chunk_keys(&self) -> usize {
+        1_024
+    }
+
     /// Returns what warnings call the store. It contains no password.
     fn describe(&self) -> String;
 

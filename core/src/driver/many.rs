@@ -1,10 +1,10 @@
-//! A check of many keys, in their order.
+//! A check of many keys, in their order. Only a chunk is in flight at a time, and a check's deadline starts when it is sent.
 
 use super::call::{Call, Step, Work};
 use super::error::CallError;
 use super::mode::Mode;
 use super::supervisor::Supervisor;
-use crate::decision::Decision;
+use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, OwnedKey};
 use crate::limiter::validate_cost;
 use crate::operation::{Operation, Reply, validate_time};
@@ -21,8 +21,13 @@ struct Many {
     keys: Vec<OwnedKey>,
     cost: u32,
     at_ms: Option<u64>,
-    /// How many checks can be in flight: all if the store is FIFO and no lockout can come between them, else one.
+    /// How many checks can be in flight: a chunk if the store is FIFO and no lockout can come between them, else one.
     at_once: usize,
+    /// When the store last decided a key, or else when the call started.
+    decided_ms: u64,
+    /// Whether a check has failed. The rest of its chunk then ends first, so that a failed store's circuit breaker is
+    /// open before another deadline starts.
+    is_draining: bool,
     calls: VecDeque<Call<Decision>>,
     decisions: Vec<Decision>,
 }
@@ -40,10 +45,12 @@ impl Supervisor {
                 // A store on this machine decides all keys at one time.
                 at_ms: at_ms.or_else(|| (!self.is_remote()).then(|| self.time_ms())),
                 at_once: if self.transport.has_connections() && self.settings.lockout_ms.is_none() {
-                    keys.len()
+                    self.backend.chunk_keys()
                 } else {
                     1
                 },
+                decided_ms: if self.transport.has_connections() { self.limit.clock.now_ms() } else { 0 },
+                is_draining: false,
                 calls: VecDeque::new(),
                 decisions: Vec::with_capacity(keys.len()),
             };
@@ -54,6 +61,22 @@ impl Supervisor {
 }
 
 impl Many {
+    fn observe(&mut self, decision: &Decision) {
+        let now_ms = self.supervisor.limit.clock.now_ms();
+        // During a failure, the fallback repeats denials in the store's name.
+        if decision.decided_by == DecidedBy::Store && (decision.is_allowed() || !decision.degraded) {
+            self.decided_ms = now_ms;
+        } else {
+            self.is_draining = true;
+        }
+        self.is_draining &= !self.calls.is_empty();
+        // The breaker of a store that stays busy never opens, so the remaining keys share one last deadline.
+        let has_stalled = now_ms.saturating_sub(self.decided_ms) >= self.supervisor.settings.deadline_ms;
+        if has_stalled && self.calls.is_empty() {
+            self.at_once = usize::MAX;
+        }
+    }
+
     fn send(&mut self) {
         let unsent = &self.keys[self.decisions.len() + self.calls.len()..];
         for key in unsent.iter().take(self.at_once - self.calls.len()) {
@@ -66,9 +89,15 @@ impl Many {
 impl Work<ManyResult> for Many {
     fn poll(&mut self, waker: &Waker) -> Result<ManyResult, Step<ManyResult>> {
         while let Some(call) = self.calls.front_mut() {
-            self.decisions.push(call.poll(waker).answer()?);
+            let decision = call.poll(waker).answer()?;
+            self.decisions.push(decision);
             self.calls.pop_front();
-            self.send();
+            if self.supervisor.transport.has_connections() && self.at_once > 1 {
+                self.observe(&decision);
+            }
+            if !self.is_draining {
+                self.send();
+            }
         }
         Ok(Ok(mem::take(&mut self.decisions)))
     }

@@ -18,7 +18,7 @@ use std::{io, mem};
 use tokio::sync::Notify;
 
 /// All sessions of a server share one lock table, which has room for 64 locks each by default.
-const MAX_KEYS: usize = 64;
+pub(crate) const MAX_KEYS: usize = 64;
 /// Bounds the time for which this process decides while it holds locks.
 const MAX_CALLS: usize = 4_096;
 

@@ -85,6 +85,11 @@ impl Backend for PostgresCounts {
         Transport::Connections
     }
 
+    /// One batch runs while the next is queued.
+    fn chunk_keys(&self) -> usize {
+        2 * crate::batch::MAX_KEYS
+    }
+
     fn describe(&self) -> String {
         self.context.describe()
     }

@@ -71,7 +71,7 @@ impl Shared {
         self.decide(key.as_key(), Some(now_ms), cost, true).await
     }
 
-    /// Checks each key in the order given. With Redis or a cluster, the batch takes about one round trip. A repeated
+    /// Checks each key in the order given. With Redis or a cluster, 1,024 keys take about one round trip. A repeated
     /// key is checked again.
     ///
     /// # Errors

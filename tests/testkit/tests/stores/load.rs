@@ -83,3 +83,13 @@ fn many_keys_keep_their_order(kind: Kind) {
     }
 }
 for_stores!(many_keys_keep_their_order);
+
+fn many_keys_are_counted_although_they_take_longer_than_a_deadline(kind: Kind) {
+    // PostgreSQL needs 48 round trips for these keys.
+    let (store, keys) = (Store::start_away(kind, 25), Vec::from_iter((0..1_500).map(|number| number.to_string())));
+    let handle = store.open("sliding 1/hour");
+    let decisions = handle.check_many(&keys, 1).wait().unwrap();
+    assert_eq!(allowed_by(&decisions, DecidedBy::Store), keys.len(), "{:?}", store.warnings(""));
+    assert_eq!(handle.usage("1499").wait().unwrap()[0].used, 1);
+}
+for_stores!(many_keys_are_counted_although_they_take_longer_than_a_deadline: redis, cluster, postgres);
