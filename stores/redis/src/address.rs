@@ -7,6 +7,7 @@ use ratelimit_shared::OpenError;
 use ratelimit_shared::net::{self, File, Trust};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::atomic::AtomicU64;
 
 const FORMS: &str = "redis://host:6379/0, rediss://host:6379/0 (TLS), unix:///path/to/redis.sock, \
     redis+sentinel://host:26379,host2:26379/service or redis+cluster://host:7000,host2:7000";
@@ -61,6 +62,8 @@ pub(crate) struct Address {
     pub(crate) joins_keys: bool,
     /// The warning about TLS options that have no effect.
     pub(crate) warning: Option<String>,
+    /// When a working connection last ended. Its server may have restarted without the catalog.
+    pub(crate) disconnected_ms: AtomicU64,
 }
 
 impl Address {
@@ -147,6 +150,7 @@ impl Address {
             tls: None,
             joins_keys: options.flag("join_keys")?,
             warning: None,
+            disconnected_ms: AtomicU64::new(0),
         })
     }
 }

@@ -17,6 +17,7 @@ use redis::{Cmd, Value, cmd, from_redis_value};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::oneshot;
 
 const SCRIPT: &str = include_str!("catalog.lua");
@@ -67,6 +68,7 @@ fn key(name: &str) -> Arc<[u8]> {
 /// Queues the write of a limit's entry, with the times of the call that is about to follow it.
 #[inline]
 pub(crate) fn record_if_due(link: &Link, recorder: &Arc<Recorder>, times: Times) {
+    recorder.rewrite_after(link.address.disconnected_ms.load(Relaxed));
     if recorder.begin_write(now_ms()) {
         link.send(key(recorder.name()), Job::Catalog(Box::new(CatalogCall::Record(Arc::clone(recorder)))), times);
     }

@@ -15,6 +15,7 @@ use redis::{Cmd, Value, cmd};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll};
 
 /// The cap on bytes of commands and replies in flight: about 6,000 calls for different keys. Further calls queue in the
@@ -317,6 +318,14 @@ impl Pipeline {
             self.is_stale |= now_ms >= *self.errors_since_ms.get_or_insert(now_ms) + ERRORS_MS;
         }
         fail(calls, &StoreError::new(error));
+    }
+}
+
+impl Drop for Pipeline {
+    fn drop(&mut self) {
+        if self.has_responded {
+            self.peer.address.disconnected_ms.store(now_ms(), Relaxed);
+        }
     }
 }
 

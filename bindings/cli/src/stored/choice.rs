@@ -44,7 +44,7 @@ impl Choice {
         let evidence = match entries {
             Ok(entries) if entries.iter().all(|it| it.policies == limit.policies) => Evidence::None,
             Ok(entries) if entries.iter().any(|it| it.policies == limit.policies) => Evidence::Ambiguous(format!(
-                "the key had no counts under this limit, and \"{name}\" has several. Choose the one that the service \
+                "\"{name}\" has several limits, and this affects only \"{limit}\". Choose the one that the service \
                  passes to shared, not a view:{}",
                 lines(&entries)
             )),

@@ -33,8 +33,12 @@ pub(crate) fn run(command: &KeyCommand) -> Result<String, Failure> {
             operate(command, key, &handle, if *force { &Evidence::None } else { &evidence })
         }
     }?;
-    if let Evidence::Contradicts(text) | Evidence::Unreadable(text) = &evidence {
-        warn(text);
+    let writes = matches!(command, KeyCommand::Reset(_) | KeyCommand::Block { .. });
+    match &evidence {
+        Evidence::Contradicts(text) | Evidence::Unreadable(text) => warn(text),
+        // A key also has counts under an abandoned limit, so they do not show that this is the right one.
+        Evidence::Ambiguous(text) if writes => warn(text),
+        Evidence::Ambiguous(_) | Evidence::None => {}
     }
     Ok(output)
 }
@@ -46,15 +50,10 @@ fn operate(command: &KeyCommand, args: &KeyArgs, handle: &Handle, evidence: &Evi
     let title = printable(format!("{} in {}", args.parts.join(", "), args.limiter.name).as_bytes());
     let mut decision = ask(handle, Operation::Decide { key, cost: 1, take: false })?.decision();
     let usage = handle.usage(key).wait().map_err(|error| Failure::Store(error.to_string()))?;
-    match evidence {
-        _ if is_in_use(&usage) => {}
-        Evidence::Contradicts(choices) => {
-            return Err(Failure::Usage(format!(
-                "{choices}\nNothing was changed. Choose one of these, or add --force."
-            )));
-        }
-        Evidence::Ambiguous(choices) => warn(choices),
-        Evidence::None | Evidence::Unreadable(_) => {}
+    if let Evidence::Contradicts(choices) = evidence
+        && !is_in_use(&usage)
+    {
+        return Err(Failure::Usage(format!("{choices}\nNothing was changed. Choose one of these, or add --force.")));
     }
     if let KeyCommand::Reset(_) = command {
         return Ok(match ask(handle, Operation::Reset(key))?.count() > 0 {

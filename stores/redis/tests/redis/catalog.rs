@@ -83,6 +83,22 @@ async fn only_the_first_call_writes_and_clear_leaves_it() {
 
 #[tokio::test]
 #[ignore = "needs redis"]
+async fn it_returns_after_a_restart_without_data() {
+    let server = Server::start("redis-server", &[]);
+    let ((limiter, _), port) = (open(&server.url(), "login", OLD), server.port);
+    assert!(!limiter.check("ada").await.degraded);
+    drop(server);
+    let server = Server::start_at(port, "redis-server", &[]);
+    until("the store decides", async || !limiter.check("ada").await.degraded).await;
+    let _ = limiter.peek("ada").await.unwrap();
+    assert_eq!(listed(&server.url(), "login").await, [OLD]);
+    server.run("FLUSHALL");
+    let _ = limiter.peek("ada").await.unwrap();
+    assert_eq!(server.run("DBSIZE"), ":0", "one write for each lost connection");
+}
+
+#[tokio::test]
+#[ignore = "needs redis"]
 async fn version_1_is_read_and_written() {
     let server = Server::start("redis-server", &[]);
     let now_ms = wall_clock_ms();

@@ -14,7 +14,9 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
 use std::task::Poll;
 
-/// The pause after a failed write. It doubles with each further failure, up to the usual hour.
+/// How often a limit in use is written. Nothing tells a process that its entry was flushed or evicted.
+const REWRITE_MS: u64 = 60_000;
+/// The pause after a failed write. It doubles with each further failure, up to [`REWRITE_MS`].
 const RETRY_MS: u64 = 100;
 /// When a write counts as lost if it never ends, as when the process forks meanwhile.
 const LOST_MS: u64 = 60_000;
@@ -25,7 +27,7 @@ const SHARDS: usize = 256;
 
 type Shard = ArcSwapOption<Vec<Arc<KnownLimit>>>;
 
-/// Sharded by name. A limit stays after it is closed, so that a program that opens it per request still writes hourly.
+/// Sharded by name. A limit stays after it is closed, so that a program that opens it per request writes no more often.
 static LIMITS: [Shard; SHARDS] = [const { ArcSwapOption::const_empty() }; SHARDS];
 static SEVERAL_POLICIES: ArcSwapOption<BTreeSet<String>> = ArcSwapOption::const_empty();
 
@@ -46,7 +48,7 @@ pub fn expects_several_policies(name: &str) -> bool {
 }
 
 /// Returns whether an entry with a server's time counts as written. One with a wrong time may look expired, so it is
-/// written again until the clocks agree. Less than an hour does not matter, because entries are written hourly.
+/// written again until the clocks agree. Less than an hour does not matter, because entries last for over a day.
 #[must_use]
 pub fn clocks_agree(server_ms: u64) -> bool {
     server_ms.abs_diff(wall_clock_ms()) <= HOUR_MS
@@ -59,6 +61,8 @@ struct KnownLimit {
     policies: Vec<Policy>,
     recorders: AtomicUsize,
     due_ms: AtomicU64,
+    /// The latest time passed to [`Recorder::rewrite_after`].
+    loss_ms: AtomicU64,
     failures: AtomicU32,
     /// The views that were created before the review.
     views: ArcSwap<Vec<Vec<Policy>>>,
@@ -138,13 +142,21 @@ impl Recorder {
         now_ms >= due_ms && self.0.due_ms.compare_exchange(due_ms, now_ms + LOST_MS, SeqCst, SeqCst).is_ok()
     }
 
+    /// Makes a write due, once for each time at which the store may have lost its data.
+    #[inline]
+    pub fn rewrite_after(&self, loss_ms: u64) {
+        if self.0.loss_ms.load(SeqCst) < loss_ms && self.0.loss_ms.fetch_max(loss_ms, SeqCst) < loss_ms {
+            self.0.due_ms.store(0, SeqCst);
+        }
+    }
+
     /// Schedules the next write.
     pub fn end_write(&self, is_written: bool, now_ms: u64) {
         let pause_ms = if is_written {
             self.0.failures.store(0, SeqCst);
-            HOUR_MS
+            REWRITE_MS
         } else {
-            HOUR_MS.min(RETRY_MS << self.0.failures.fetch_add(1, SeqCst).min(32))
+            REWRITE_MS.min(RETRY_MS << self.0.failures.fetch_add(1, SeqCst).min(32))
         };
         self.0.due_ms.store(now_ms + pause_ms, SeqCst);
     }
@@ -185,7 +197,8 @@ impl Recorder {
             return None;
         }
         has_warned.store(true, SeqCst);
-        Some(warning::text(own, &others, is_new))
+        // Entries have only their last use, so the order is known only to the process that adds the second one.
+        Some(warning::text(own, &others, (entries.len() == 1).then_some(others[0])))
     }
 }
 

@@ -11,21 +11,22 @@ pub(super) fn matters(entry: &Entry, now_ms: u64) -> bool {
     is_recent && longest_window_ms(&entry.policies) >= HOUR_MS
 }
 
-/// Returns the end of a sentence about the store. Unless `own` is new, it may be the string that holds the counters.
-pub(super) fn text(own: &[Policy], others: &[&[Policy]], is_new: bool) -> String {
+/// Returns the end of a sentence about the store. It recommends only a `predecessor`: a string known to be the oldest.
+pub(super) fn text(own: &[Policy], others: &[&[Policy]], predecessor: Option<&[Policy]>) -> String {
     let quoted = |policies: &[Policy]| format!("\"{}\"", stack_text(policies));
     let allows_view = |other: &[Policy]| Records::new(other).and_then(|records| records.with_policies(own)).is_ok();
-    let repair = |other: &&[Policy]| format!("shared({}, ...).with_limits({})", quoted(other), quoted(own));
-    let repairs = Vec::from_iter(others.iter().filter(|other| allows_view(other)).map(repair));
-    let advice = match repairs.is_empty() {
-        true => "go back to that policy string: a view can change only the limits of windows".to_owned(),
-        false => format!("write {}", repairs.join(" or ")),
+    let advice = match predecessor {
+        Some(old) if allows_view(old) => {
+            format!("To keep them, write shared({}, ...).with_limits({})", quoted(old), quoted(own))
+        }
+        Some(_) => "To keep them, go back to that policy string: a view can change only the limits of windows".into(),
+        None => "The store does not record which string is older. Compare their counts with `ratelimit key list`, \
+                 pass the string that holds them to shared, and change limits only through with_limits"
+            .into(),
     };
     let others = Vec::from_iter(others.iter().map(|other| quoted(other))).join(" and ");
-    let rollback = if is_new { "" } else { ". Ignore this if you have just gone back to your earlier string" };
     format!(
-        "was used with {others} within the last day. Those counters and blocks do not apply to {}. \
-         To keep them, {advice}{rollback}",
+        "was used with {others} within the last day. Those counters and blocks do not apply to {}. {advice}",
         quoted(own)
     )
 }

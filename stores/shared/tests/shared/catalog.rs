@@ -72,18 +72,18 @@ fn policies_of_a_later_version_are_kept_but_not_listed() {
 }
 
 #[test]
-fn a_limit_is_written_hourly_even_if_it_is_opened_for_each_call() {
+fn a_limit_is_written_each_minute_even_if_it_is_opened_for_each_call() {
     let now_ms = ratelimit_shared::now_ms();
-    let is_due = |after_ms| open("hourly", OLD).begin_write(now_ms + after_ms);
-    let recorder = open("hourly", OLD);
+    let is_due = |after_ms| open("rewritten", OLD).begin_write(now_ms + after_ms);
+    let recorder = open("rewritten", OLD);
     assert!(recorder.begin_write(now_ms) && !is_due(1), "one write is in flight");
-    for pause_ms in [100, 200, 400] {
+    for pause_ms in (0..12).map(|failures| 60_000.min(100 << failures)) {
         recorder.end_write(false, now_ms);
         assert!(!is_due(pause_ms - 1) && is_due(pause_ms));
     }
     recorder.end_write(true, now_ms);
     drop(recorder);
-    assert!(!is_due(HOUR_MS - 1) && is_due(HOUR_MS));
+    assert!(!is_due(59_999) && is_due(60_000));
 }
 
 #[test]
@@ -99,6 +99,21 @@ fn the_warning_has_the_repair_and_comes_once_for_a_name() {
     drop(recorder);
     assert_eq!(warning(&open("once", NEW), &[(OLD, 0)]), None);
     assert_eq!(warning(&open("once", "5/day"), &[(OLD, 0)]), None);
+}
+
+#[test]
+fn no_string_is_recommended_unless_it_is_known_to_be_the_oldest() {
+    let third = "300/minute; 10000/month";
+    for (name, own, entries) in [
+        ("restarted old worker", OLD, [(NEW, 0), (OLD, HOUR_MS)]),
+        ("second new worker", NEW, [(NEW, 0), (OLD, HOUR_MS)]),
+        ("second edit", third, [(NEW, 0), (OLD, HOUR_MS)]),
+        ("second edit of a rare job", third, [(NEW, 0), (OLD, 2 * DAY_MS)]),
+        ("other windows", OLD, [("5/hour", 0), (OLD, 0)]),
+    ] {
+        let text = warning(&open(name, own), &entries).unwrap();
+        assert!(text.contains("does not record which string is older") && !text.contains("To keep"), "{name}: {text}");
+    }
 }
 
 #[test]

@@ -70,7 +70,11 @@ fn an_operator_needs_only_the_url(url: &str) {
     let _edited = service(url, "api", NEW);
     let error = fails(url, &["key", "show", "ada", "--name", "api"], 2);
     assert!(error.contains(OLD) && error.contains(NEW), "{error}");
-    assert!(!ok(url, &["key", "block", "eve", "--name", "api", "--limit", OLD]).contains("catalog"));
+    // From the second command on, the key is in use.
+    for verb in [&["block"][..], &["block"], &["block", "--force", "--json"], &["reset"]] {
+        let (status, _, err) = cli(url, &[&["key"], verb, &["eve", "--name", "api", "--limit", OLD]].concat());
+        assert!(status == 0 && err.starts_with("warning: \"api\" has several") && err.contains(NEW), "{verb:?}: {err}");
+    }
     assert_eq!(limits(url).len(), 3);
 }
 
