@@ -33,7 +33,7 @@ impl StoreUrl {
     pub fn parse(text: &str) -> Result<StoreUrl, OpenError> {
         let invalid = |what: &str| Err(OpenError::Address(format!("store {what}; {EXAMPLES}")));
         let is_scheme =
-            |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
+            |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-._".contains(&byte));
         let url = text.strip_prefix("jdbc:").filter(|url| url.starts_with("postgresql:")).unwrap_or(text);
         let Some((scheme, rest)) = url.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) else {
             return invalid(if text.is_empty() { "is empty" } else { "has no scheme" });
@@ -49,7 +49,7 @@ impl StoreUrl {
             },
             "cluster" => Ok(StoreUrl::Cluster),
             scheme if ["redis", "valkey", "unix"].iter().any(|known| scheme.starts_with(known)) => Ok(StoreUrl::Redis),
-            // SQLAlchemy appends its driver, as in `postgresql+psycopg`.
+            // SQLAlchemy appends its driver, as in `postgresql+psycopg_async`.
             scheme if POSTGRES.contains(&scheme.split_once('+').map_or(scheme, |(name, _)| name)) => {
                 Ok(StoreUrl::Postgres)
             }

@@ -28,8 +28,13 @@ impl ClusterConfig {
         for option in options.split('&').filter(|option| !option.is_empty()) {
             let (name, value) = option.split_once('=').ok_or_else(|| invalid("has an option without = and a value"))?;
             // This could be the rest of a secret that contains an &, so the error does not show it.
-            if follows_secret && !NAMES.split([',', ' ']).any(|known| known == name) {
+            let is_known = NAMES.split([',', ' ']).any(|known| known == name);
+            if follows_secret && !is_known {
                 return Err(unknown("an option after the secret"));
+            }
+            // So could this, in `user:password@host` or `secret:value`.
+            if !is_known && (options.contains('@') || name.contains([':', '%', ' '])) {
+                return Err(unknown("an option"));
             }
             if ["secret=", "key="].iter().any(|secret| value.contains(secret)) {
                 return Err(invalid("has options without an & between them"));

@@ -4,6 +4,7 @@
 
 use crate::cancel::{Route, cancel};
 use crate::errors::{code, convert, is_exhausted, read_only};
+use crate::readings;
 use crate::sql::READ_ONLY_STATE;
 use crate::stream::{Negotiated, Stream};
 use crate::url::{Server, Url};
@@ -11,6 +12,7 @@ use futures_util::future::{BoxFuture, Either, FutureExt, select};
 use ratelimit_shared::net::{connect_tcp, first_success, resolve, within};
 use std::net::SocketAddr;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::{io, mem};
 use tokio_postgres::{Client, SimpleQueryMessage, SimpleQueryRow};
@@ -35,12 +37,12 @@ pub(crate) struct Connection {
 pub(crate) struct Connector<'a> {
     url: &'a Url,
     /// How many logins it has started.
-    pub(crate) logins: AtomicU32,
+    pub(crate) logins: Arc<AtomicU32>,
 }
 
 impl Connector<'_> {
     pub(crate) fn new(url: &Url) -> Connector<'_> {
-        Connector { url, logins: AtomicU32::new(0) }
+        Connector { url, logins: Arc::default() }
     }
 
     /// Returns the first connection to any server, starting at the index `first`. Of several servers, it must be one
@@ -49,6 +51,14 @@ impl Connector<'_> {
     /// `trusts_claim` saves the query for that, which a full pooler would queue. But a pooler goes on calling its server
     /// writable after a switchover.
     pub(crate) async fn open(&self, first: usize, trusts_claim: bool) -> io::Result<Connection> {
+        let open = |url| {
+            let connector = Connector { url, logins: Arc::clone(&self.logins) };
+            async move { connector.to_any_server(first, trusts_claim).await }.boxed()
+        };
+        readings::connect(self.url, open).await
+    }
+
+    async fn to_any_server(&self, first: usize, trusts_claim: bool) -> io::Result<Connection> {
         let servers = &self.url.servers;
         let attempt = async |offset: usize| {
             let server = (first + offset) % servers.len();
@@ -105,7 +115,8 @@ impl Connector<'_> {
     async fn log_in(&self, route: Route, stream: Stream) -> io::Result<Connection> {
         self.logins.fetch_add(1, Ordering::Relaxed);
         let is_encrypted = stream.is_encrypted;
-        let (client, driver) = self.url.login.connect_raw(stream, Negotiated).await.map_err(convert)?;
+        let (client, driver) =
+            self.url.login.connect_raw(self.url.auth.guard(stream), Negotiated).await.map_err(convert)?;
         let is_off = |name| driver.parameter(name) == Some("off");
         let claims_writable = is_off("in_hot_standby") && is_off("default_transaction_read_only");
         let driver = Some(driver.boxed());

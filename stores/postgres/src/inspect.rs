@@ -26,6 +26,12 @@ pub fn migration() -> String {
     )
 }
 
+/// Returns the warnings about the store's URL. Each has its remedy after a semicolon.
+#[must_use]
+pub fn url_warnings(store: &Postgres) -> Vec<String> {
+    store.link.url.warnings.clone()
+}
+
 /// Returns the catalog of one name, or of all.
 pub async fn read_catalogs(store: &Postgres, name: Option<&str>, timeout_ms: u64) -> io::Result<Vec<Catalog>> {
     let mut scan = Scan::start(&store.link, timeout_ms).await?;

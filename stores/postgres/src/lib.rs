@@ -4,6 +4,7 @@
 
 #![forbid(unsafe_code)]
 
+mod auth;
 mod batch;
 mod call;
 mod cancel;
@@ -16,6 +17,8 @@ pub mod inspect;
 mod link;
 mod logins;
 mod parameters;
+mod protections;
+mod readings;
 mod record;
 mod scan;
 mod sql;

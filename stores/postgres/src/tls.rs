@@ -4,7 +4,7 @@ use crate::parameters::{Parameters, SUBJECT, invalid};
 use ratelimit_shared::OpenError;
 use ratelimit_shared::net::{File, Tls, Trust};
 use rustls::pki_types::ServerName;
-use rustls::{CertificateError, Error};
+use rustls::{CertificateError, Error, ProtocolVersion};
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use std::sync::Arc;
 use std::{env, io};
@@ -22,6 +22,7 @@ pub(crate) struct Security {
     pub(crate) mode: &'static str,
     pub(crate) tls: Tls,
     is_direct: bool,
+    requires_tls_1_3: bool,
 }
 
 impl Security {
@@ -51,12 +52,17 @@ impl Security {
             (None, _) if requires_binding => Trust::AnyIssuer,
             (None, _) => Trust::Anything,
         };
-        let (certificate, key) = (file("sslcert", "postgresql.crt")?, file("sslkey", "postgresql.key")?);
+        let (certificate, key) = match parameters.get("sslcertmode") {
+            Some("disable") => (None, None),
+            _ => (file("sslcert", "postgresql.crt")?, file("sslkey", "postgresql.key")?),
+        };
         if certificate.is_some() && key.is_none() {
             return Err(invalid("has sslcert without sslkey; add the key, or name the server's CA with sslrootcert"));
         }
         let is_direct = parameters.choice("sslnegotiation", &["postgres", "direct"])? == Some("direct");
-        let security = Security { mode, tls: Tls { trust, client: certificate.zip(key) }, is_direct };
+        let requires_tls_1_3 =
+            parameters.get("ssl_min_protocol_version").is_some_and(|it| it.eq_ignore_ascii_case("TLSv1.3"));
+        let security = Security { mode, tls: Tls { trust, client: certificate.zip(key) }, is_direct, requires_tls_1_3 };
         if is_direct && security.allows_plaintext() {
             return Err(invalid(&format!("has sslnegotiation=direct with sslmode={mode}; write sslmode=require")));
         }
@@ -93,6 +99,11 @@ impl Security {
         let mut config = self.tls.configure((self.mode == "verify-full").then(Vec::new)).await?;
         config.alpn_protocols = vec![b"postgresql".to_vec()];
         let stream = TlsConnector::from(Arc::new(config)).connect(name, socket).await.map_err(explain)?;
+        if self.requires_tls_1_3 && stream.get_ref().1.protocol_version() != Some(ProtocolVersion::TLSv1_3) {
+            return Err(io::Error::other(
+                "TLS: the server has no TLSv1.3; enable it, or lower ssl_min_protocol_version",
+            ));
+        }
         let binding = stream.get_ref().1.peer_certificates().and_then(|chain| end_point(chain.first()?));
         Ok((stream, binding))
     }

@@ -1,6 +1,9 @@
 //! The servers, credentials and options of a URL.
 
-use crate::parameters::{Parameters, invalid};
+use crate::auth::RequiredAuth;
+use crate::parameters::{Parameters, Reading, invalid};
+use crate::protections;
+use crate::readings::Alternative;
 use crate::tls::Security;
 use ratelimit_shared::OpenError;
 use std::fmt;
@@ -14,6 +17,9 @@ const LOCAL_HOST: &str = match (cfg!(target_os = "linux"), cfg!(unix)) {
     (false, false) => "localhost",
 };
 
+const COMMIT_MODES: [&str; 5] = ["off", "on", "local", "remote_write", "remote_apply"];
+
+#[derive(PartialEq, Eq)]
 pub(crate) enum Server {
     /// `host` is the name in the certificate. `address` differs from it only with `hostaddr`.
     Tcp { host: String, address: String, port: u16 },
@@ -26,11 +32,27 @@ pub(crate) struct Url {
     pub(crate) login: Config,
     pub(crate) security: Security,
     pub(crate) synchronous_commit: &'static str,
+    pub(crate) auth: RequiredAuth,
+    pub(crate) alternative: Option<Box<Alternative>>,
+    /// The warnings about settings that may not have the intended effect.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Url {
-    pub(crate) fn parse(url: &str) -> Result<Url, OpenError> {
-        let parameters = &Parameters::parse(url)?;
+    pub(crate) fn parse(text: &str) -> Result<Url, OpenError> {
+        let parameters = Parameters::parse(text, Reading::Literal)?;
+        let mut url = Url::new(&parameters)?;
+        url.warnings.extend(protections::review(&url, &parameters)?.map(|what| format!("{url} {what}")));
+        let other = Parameters::parse(text, Reading::Alternative).ok().filter(|other| *other != parameters);
+        let other = other.and_then(|other| Url::new(&other).ok());
+        if other.as_ref().is_some_and(|other| other.servers != url.servers) {
+            url.warnings.push(format!("{url} has another port in its query, which is tried second; write only one"));
+        }
+        url.warnings.iter().for_each(|warning| log::warn!(target: "ratelimit", "{warning}"));
+        Ok(Url { alternative: other.map(Alternative::new), ..url })
+    }
+
+    fn new(parameters: &Parameters) -> Result<Url, OpenError> {
         if parameters.get("service").is_some() {
             return Err(invalid("names a service, but service files are not read; write its host, database and user"));
         }
@@ -47,13 +69,18 @@ impl Url {
         parameters.get("password").map(|password| login.password(password));
         parameters.get("dbname").map(|database| login.dbname(database));
         parameters.get("options").map(|options| login.options(options));
-        let commit =
-            parameters.choice("synchronous_commit", &["off", "on", "local", "remote_write", "remote_apply"])?;
+        // Each transaction sets the mode, which would override that of the session.
+        let of_session =
+            parameters.commit_option().and_then(|mode| COMMIT_MODES.into_iter().find(|known| *known == mode));
+        let commit = parameters.choice("synchronous_commit", &COMMIT_MODES)?.or(of_session);
         Ok(Url {
             servers: servers(parameters)?,
             login,
             security: Security::new(parameters, binding == ChannelBinding::Require)?,
             synchronous_commit: commit.unwrap_or("off"),
+            auth: RequiredAuth::new(parameters)?,
+            alternative: None,
+            warnings: Vec::new(),
         })
     }
 }

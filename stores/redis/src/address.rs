@@ -12,6 +12,8 @@ use std::sync::atomic::AtomicU64;
 const FORMS: &str = "redis://host:6379/0, rediss://host:6379/0 (TLS), unix:///path/to/redis.sock, \
     redis+sentinel://host:26379,host2:26379/service or redis+cluster://host:7000,host2:7000";
 
+const MISPLACED: &str = "has password= inside another value; start the query with ?, and join it with &";
+
 /// The deployment that a URL names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -60,6 +62,8 @@ pub(crate) struct Address {
     pub(crate) tls: Option<Tls>,
     /// Whether one command may name different keys.
     pub(crate) joins_keys: bool,
+    /// Whether an `@` follows the nodes. The URL may be valid, or they may be a part of an unescaped password.
+    hides_nodes: bool,
     /// The warning about TLS options that have no effect.
     pub(crate) warning: Option<String>,
     /// When a working connection last ended. Its server may have restarted without the catalog.
@@ -69,6 +73,10 @@ pub(crate) struct Address {
 impl Address {
     /// Parses a URL. Errors never include a part that could contain the password.
     pub(crate) fn parse(url: &str) -> Result<Address, OpenError> {
+        Address::read(url).map_err(|error| if has_password(&error.to_string()) { invalid(MISPLACED) } else { error })
+    }
+
+    fn read(url: &str) -> Result<Address, OpenError> {
         let (scheme, rest) =
             url.trim().split_once("://").ok_or_else(|| invalid(&format!("has no scheme; write {FORMS}")))?;
         let scheme = scheme.to_ascii_lowercase().replace("valkeys", "rediss").replace("valkey", "redis");
@@ -80,10 +88,24 @@ impl Address {
             return Err(invalid("has @ after ? or #; in a password write ? as %3F and # as %23"));
         }
         let options = Options::parse(query)?;
-        let address = match scheme.as_str() {
+        let mut address = match scheme.as_str() {
             "unix" | "redis+unix" | "redis+socket" => Address::unix(rest, &options)?,
             _ => Address::tcp(&scheme, rest, fragment, &options)?,
         };
+        if has_password(&address.to_string()) {
+            return Err(invalid(MISPLACED));
+        }
+        let is_stray = |pair: &str| {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            name.contains('@')
+                || (value.contains('@') && !["name", "password", "ssl_"].iter().any(|it| name.contains(it)))
+        };
+        let has_stray_path = match &address.kind {
+            Kind::Sentinel(_) => rest.split_once('/').is_some_and(|(_, path)| path.contains('@')),
+            Kind::Server | Kind::Cluster => address.to_string().contains("@/"),
+        };
+        address.hides_nodes =
+            rest.contains(':') && (has_stray_path || fragment.contains('@') || query.split('&').any(is_stray));
         let warning = options.ignored(address.tls.as_ref()).map(|what| format!("{address} {what}"));
         if let Some(warning) = &warning {
             log::warn!(target: "ratelimit", "{warning}");
@@ -124,7 +146,7 @@ impl Address {
         if address.kind == Kind::Cluster && address.joins_keys {
             return Err(invalid("has join_keys=true, but a cluster keeps its keys on several servers; leave it out"));
         }
-        let is_tls = scheme.starts_with("rediss") || options.flag("ssl")?;
+        let is_tls = scheme.starts_with("rediss") || options.flag("ssl")? || options.flag("tls")?;
         Ok(Address { tls: is_tls.then(|| options.tls(fragment, &address.nodes)).transpose()?, ..address })
     }
 
@@ -149,6 +171,7 @@ impl Address {
             database: options.database(path)?,
             tls: None,
             joins_keys: options.flag("join_keys")?,
+            hides_nodes: false,
             warning: None,
             disconnected_ms: AtomicU64::new(0),
         })
@@ -162,6 +185,7 @@ impl fmt::Display for Address {
         let nodes = self.nodes.iter().map(Node::to_string).collect::<Vec<_>>().join(",");
         let database = |mark| if self.database == 0 { String::new() } else { format!("{mark}{}", self.database) };
         match (&self.kind, &self.nodes[0]) {
+            _ if self.hides_nodes => write!(f, "{scheme}://(hidden, because the URL has @ after /, ? or #)"),
             (_, Node::Unix(_)) => write!(f, "unix://{nodes}{}", database("?db=")),
             (Kind::Server, _) => write!(f, "{scheme}://{nodes}{}", database("/")),
             (Kind::Sentinel(service), _) => write!(f, "{scheme}+sentinel://{nodes}/{service}{}", database("/")),
@@ -177,7 +201,9 @@ struct Options(BTreeMap<String, String>);
 
 impl Options {
     fn parse(query: &str) -> Result<Options, OpenError> {
-        let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+        let pairs = query
+            .split('&')
+            .filter_map(|pair| pair.split_once('=').or(matches!(pair, "ssl" | "tls").then_some((pair, "true"))));
         pairs.map(|(name, value)| Ok((name.to_owned(), decode(value)?))).collect::<Result<_, _>>().map(Options)
     }
 
@@ -241,19 +267,34 @@ impl Options {
             false => authorities.map_or(Trust::System { option: "ssl_ca_certs" }, Trust::File),
         };
         let certificates = net::Tls { trust, client: certificate.zip(key) };
+        certificates.validate_key()?;
         Ok(Tls { certificates, names: checks_name.then(|| Names::new(seeds)) })
     }
 
     /// Describes the TLS options that have no effect, if there are any.
     fn ignored(&self, tls: Option<&Tls>) -> Option<String> {
-        let Some(tls) = tls else {
-            let names: Vec<_> = self.0.keys().map(String::as_str).filter(|name| name.starts_with("ssl_")).collect();
-            let text = format!("does not use TLS and ignores {}; for TLS write rediss://", names.join(", "));
-            return (!names.is_empty()).then_some(text);
+        let is_ignored = |name: &&str| match *name {
+            "ssl" | "tls" => tls.is_none() && self.flag(name).unwrap_or(true),
+            "ssl_ca_certs" => tls.is_none_or(Tls::is_insecure),
+            "ssl_check_hostname" => tls.is_none_or(|tls| tls.is_insecure() && !self.is(name, &FALSE)),
+            "ssl_certfile" | "ssl_keyfile" | "ssl_cert_reqs" => tls.is_none(),
+            _ => net::is_security_option(&percent_decode_str(name).decode_utf8_lossy()),
         };
+        let names = Vec::from_iter(self.0.keys().map(String::as_str).filter(is_ignored)).join(", ");
+        let Some(tls) = tls else {
+            return (!names.is_empty())
+                .then(|| format!("does not use TLS and ignores {names}; for TLS write rediss://"));
+        };
+        if !names.is_empty() {
+            return Some(format!("uses TLS but ignores {names}; remove what you do not need"));
+        }
         let text = "ignores ssl_check_hostname=false and checks the name; to skip that, also set ssl_ca_certs";
         (self.is("ssl_check_hostname", &FALSE) && tls.names.is_some() && !tls.is_insecure()).then(|| text.to_owned())
     }
+}
+
+fn has_password(text: &str) -> bool {
+    text.to_ascii_lowercase().contains("password=")
 }
 
 fn node(host: &str, default_port: u16) -> Result<Node, OpenError> {
@@ -279,118 +320,4 @@ fn invalid(what: &str) -> OpenError {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::{Address, Kind};
-
-    fn parse(url: &str) -> Address {
-        Address::parse(url).unwrap_or_else(|error| panic!("{url}: {error}"))
-    }
-
-    fn summary(url: &str) -> String {
-        let address = parse(url);
-        let (login, nodes) = (&address.login, address.nodes.iter().map(ToString::to_string).collect::<Vec<_>>());
-        let (user, password) = (login.user.as_deref().unwrap_or("-"), login.text.as_deref().unwrap_or("-"));
-        format!("{:?} {} {user} {password} {}", address.kind, nodes.join(" "), address.database)
-    }
-
-    #[test]
-    fn common_forms_are_read() {
-        for (url, expected) in [
-            ("redis://localhost", "Server localhost:6379 - - 0"),
-            ("redis://", "Server localhost:6379 - - 0"),
-            ("redis://:secret@[::1]:7000/3", "Server [::1]:7000 - secret 3"),
-            ("redis://ada:p%40ss%2F@cache.example:6380", "Server cache.example:6380 ada p@ss/ 0"),
-            ("redis://h?db=2&password=x&socket_timeout=5", "Server h:6379 - x 2"),
-            ("valkey://h/1", "Server h:6379 - - 1"),
-            ("unix:///run/redis.sock?db=1", "Server /run/redis.sock - - 1"),
-            ("unix://ada:x@/run/redis.sock", "Server /run/redis.sock ada x 0"),
-            ("redis+socket:///run/redis.sock?virtual_host=4", "Server /run/redis.sock - - 4"),
-            ("redis+sentinel://:x@a:1,b/main/5", "Sentinel(\"main\") a:1 b:26379 - x 5"),
-            ("valkey+cluster://a:7000,b:7001", "Cluster a:7000 b:7001 - - 0"),
-        ] {
-            assert_eq!(summary(url), expected, "{url}");
-        }
-    }
-
-    #[test]
-    fn tls_is_checked_unless_the_address_says_no() {
-        let insecure = |url| parse(url).tls.map(|tls| tls.is_insecure());
-        assert_eq!(insecure("redis://h?ssl=True"), Some(false));
-        assert_eq!(insecure("redis://h?ssl=false"), None);
-        assert_eq!(insecure("rediss://h?ssl=false"), Some(false));
-        assert_eq!(insecure("redis://h"), None);
-        assert_eq!(insecure("rediss://h"), Some(false));
-        assert_eq!(insecure("valkeys://h"), Some(false));
-        assert_eq!(insecure("rediss+cluster://h,i"), Some(false));
-        assert_eq!(insecure("rediss://h?ssl_cert_reqs=required"), Some(false));
-        assert_eq!(insecure("rediss://h?ssl_cert_reqs=CERT_NONE"), Some(true));
-        assert_eq!(insecure("rediss://h/#insecure"), Some(true));
-    }
-
-    #[test]
-    fn only_an_explicit_false_with_own_cas_skips_the_name() {
-        for (query, checks_name, warns) in [
-            ("ssl_check_hostname=False&ssl_ca_certs=Cargo.toml", false, false),
-            ("ssl_check_hostname=true&ssl_ca_certs=Cargo.toml", true, false),
-            ("ssl_check_hostname=&ssl_ca_certs=Cargo.toml", true, false),
-            ("ssl_ca_certs=Cargo.toml", true, false),
-            ("ssl_check_hostname=false", true, true),
-        ] {
-            let Address { tls, warning, .. } = parse(&format!("rediss://h?{query}"));
-            assert_eq!(
-                (tls.is_some_and(|tls| tls.names.is_some()), warning.is_some()),
-                (checks_name, warns),
-                "{query}"
-            );
-        }
-    }
-
-    #[test]
-    fn an_address_is_shown_without_its_secrets() {
-        for (url, expected) in [
-            ("redis://ada:x@h/2?ssl=true", "rediss://h:6379/2"),
-            ("unix:///run/redis.sock?password=x&db=1", "unix:///run/redis.sock?db=1"),
-            ("redis+sentinel://:x@a,b/main?sentinel_password=x", "redis+sentinel://a:26379,b:26379/main"),
-            ("rediss+cluster://:x@[::1]:7000", "rediss+cluster://[::1]:7000"),
-        ] {
-            assert_eq!(parse(url).to_string(), expected);
-        }
-    }
-
-    #[test]
-    fn sentinels_have_a_login_of_their_own() {
-        let address = parse("redis+sentinel://:a@h/main?sentinel_password=b");
-        assert_eq!(address.kind, Kind::Sentinel("main".to_owned()));
-        assert_eq!((address.login.text.as_deref(), address.sentinel_login.text.as_deref()), (Some("a"), Some("b")));
-    }
-
-    #[test]
-    fn a_wrong_address_says_what_to_write_and_hides_the_password() {
-        for (url, expected) in [
-            ("localhost:6379", "has no scheme; write redis://host:6379/0"),
-            ("http://:hidden@h", "has an unknown scheme; write redis://"),
-            ("sentinel://:hidden@h", "redis+sentinel://host:26379"),
-            ("redis://:hidden", "write / as %2F"),
-            ("redis://:hid/den@h", "write / as %2F"),
-            ("redis://:123?hidden@h", "write ? as %3F"),
-            ("redis://ada:123#hidden=@h?db=1", "# as %23"),
-            ("redis://hidden@h", "write user:password@host"),
-            ("redis://:hidden@h/first", "has no valid database"),
-            ("redis://:hidden@h,i", "write redis+cluster://"),
-            ("redis+sentinel://:hidden@h", "has no service"),
-            ("redis+cluster://:hidden@h/1", "only database 0"),
-            ("redis://:hidden@h?ssl=maybe", "has \"maybe\" as ssl; write true or false"),
-            ("rediss://:hidden@h?ssl_check_hostname=maybe", "has \"maybe\" as ssl_check_hostname; write true or false"),
-            ("redis+cluster://:hidden@h?join_keys=true", "has join_keys=true, but a cluster"),
-            ("redis://:hidden@h?password_file=/dev/null", "has a password and password_file"),
-            ("redis://ada@h?password_file=/no/file", "\"/no/file\" as password_file, which cannot be read"),
-            ("unix://run/redis.sock?password=hidden", "write unix:///path"),
-            ("rediss://:hidden@h?ssl_certfile=/dev/null", "needs both ssl_certfile and ssl_keyfile"),
-            ("rediss://:hidden@h?ssl_ca_certs=/no/file", "\"/no/file\" as ssl_ca_certs, which cannot be read"),
-        ] {
-            let error = Address::parse(url).map(|_| ()).expect_err(url).to_string();
-            assert!(error.contains(expected), "{url}: {error}");
-            assert!(!error.contains("hid") && !error.contains("den@"), "{url}: {error}");
-        }
-    }
-}
+mod tests;

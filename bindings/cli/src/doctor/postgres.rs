@@ -38,6 +38,10 @@ pub(super) fn examine(url: &str) -> Result<Report, Failure> {
     let postgres = Postgres::existing(url).map_err(|error| Failure::Usage(error.to_string()))?;
     let runtime = runtime().map_err(|error| Failure::Store(error.to_string()))?;
     let store = postgres.describe();
+    let options = inspect::url_warnings(&postgres).into_iter().map(|warning| {
+        let (detail, remedy) = warning.rsplit_once("; ").unwrap_or((&warning, "remove the option"));
+        ("options", Finding::warning(detail, remedy))
+    });
     let findings = match runtime.block_on(inspect::facts(&postgres, TIMEOUT_MS)) {
         Ok(facts) => [
             connection(&facts),
@@ -53,7 +57,8 @@ pub(super) fn examine(url: &str) -> Result<Report, Failure> {
             CHECKS.map(|check| if check == "connection" { failure(&error.to_string()) } else { Finding::not_run() })
         }
     };
-    let section = Section { target: store.clone(), findings: CHECKS.into_iter().zip(findings).collect() };
+    let section =
+        Section { target: store.clone(), findings: options.chain(CHECKS.into_iter().zip(findings)).collect() };
     Ok(Report { store, sections: vec![section] })
 }
 

@@ -45,6 +45,12 @@ fn an_error_says_what_to_write_and_hides_the_password() {
         ("postgres://u:secret@db?synchronous_commit=on;DROP", "as synchronous_commit; write one of off, on"),
         ("postgres://db/app&password=secret", "start the query with ?"),
         ("postgres://db/app?sslmode=require?password=secret", "join it with &"),
+        ("postgres://u:secret@db?sslcert=Cargo.toml&sslkey=Cargo.toml&sslpassword=secret@", "decrypt it with"),
+        ("postgres://u:secret@db?sslmode=verify-full&sslcrl=a.crl", "has sslcrl, but revocation lists are not read"),
+        ("jdbc:postgresql://db?gssEncMode=require", "GSSAPI encryption is not supported"),
+        ("postgres://u:secret@/app?host=/run/pg&requirepeer=postgres", "has requirepeer, but"),
+        ("postgres://u:secret@db?require_auth=md5,!none", "with ! before all or none"),
+        ("postgres://u:secret@db?require_auth=scram", "has \"scram\" as require_auth; write a list of none"),
         ("postgres://?service=app", "service files are not read"),
     ] {
         let error = Postgres::new(url).unwrap_err().to_string();
@@ -60,5 +66,28 @@ fn no_password_leaks_however_it_is_escaped() {
         let url = format!("postgres://u:{a}{b}secret{c}{d}@db/app?sslmode=require");
         let shown = Postgres::new(&url).map_or_else(|error| error.to_string(), |store| store.describe());
         assert!(!shown.contains("secret"), "{url}: {shown}");
+    }
+}
+
+#[test]
+fn a_safety_setting_without_effect_causes_a_warning() {
+    let warnings = |query| {
+        ratelimit_postgres::inspect::url_warnings(&Postgres::new(&format!("postgres://db:1/app?{query}")).unwrap())
+    };
+    for (query, part) in [
+        ("ssl-mode=REQUIRED&useSSL=true", "ignores ssl-mode, usessl, and uses sslmode=prefer"),
+        ("ssl=true&sslmode=prefer", "ignores ssl,"),
+        ("ssl=verify-full&sslmode=require", "ignores ssl,"),
+        ("sslaccept=strict&sslmode=allow", "ignores sslaccept,"),
+        ("sslfactory=com.example.Pinning", "ignores sslfactory,"),
+        ("sslkey=Cargo.toml&sslcertmode=require&sslcrl=a.crl", "ignores sslcertmode, sslcrl, sslkey,"),
+        ("sslcertmode=disable&sslcert=Cargo.toml&sslkey=Cargo.toml", "ignores sslcert, sslkey,"),
+        ("synchronous_commit=off&options=-csynchronous_commit=on", "ignores synchronous_commit in options"),
+        ("port=2", "has another port in its query"),
+    ] {
+        assert!(warnings(query).concat().contains(part), "{query}: {:?}", warnings(query));
+    }
+    for query in ["port=1&pgbouncer=true", "port=x", "ssl=false&gssencmode=disable", "tls=true", "sslaccept=strict"] {
+        assert_eq!(warnings(query), [""; 0], "{query}");
     }
 }

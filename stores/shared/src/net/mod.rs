@@ -10,4 +10,4 @@ pub use attempts::{Attempts, first_success, lifetime_ms, reconnect_after_ms, tim
 pub use backoff::Backoff;
 pub use file::File;
 pub use socket::{connect_tcp, resolve};
-pub use tls::{Tls, Trust, set_runtime_roots};
+pub use tls::{Tls, Trust, is_security_option, set_runtime_roots};

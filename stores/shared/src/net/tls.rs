@@ -6,15 +6,19 @@ mod verifier;
 pub use roots::set_runtime_roots;
 
 use super::File;
-use crate::run_blocking;
-use rustls::ClientConfig;
+use crate::{OpenError, run_blocking};
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, Error, InconsistentKeys};
 use std::io;
 use std::sync::Arc;
 use verifier::{Issuers, Verifier};
+
+const UNSUPPORTED_KEY: &str = "has no private key as PEM or DER that is unencrypted, and RSA, P-256, P-384 or Ed25519; \
+                               decrypt it with `openssl pkey -in FILE -out key.pem`";
 
 /// Which certificates a server may present.
 #[derive(Clone, Debug)]
@@ -58,11 +62,45 @@ impl Tls {
         let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let builder = builder.map_err(io::Error::other)?.dangerous().with_custom_certificate_verifier(verifier);
         let Some((certificate, key)) = &self.client else { return Ok(builder.with_no_client_auth()) };
-        let private =
-            PrivateKeyDer::from_pem_slice(&key.read()?).map_err(|_| key.invalid("has no private key as PEM"))?;
-        let config = builder.with_client_auth_cert(certificates(certificate)?, private);
-        config.map_err(|error| key.invalid(&format!("cannot be used with the certificate: {error}")))
+        let unusable = |error| key.invalid(&format!("cannot be used with the certificate: {error}"));
+        let signer = builder.crypto_provider().key_provider.load_private_key(private_key(key)?).map_err(unusable)?;
+        let identity = CertifiedKey::new(certificates(certificate)?, signer);
+        // Any other verdict is left to the server, because rustls cannot parse a certificate of X.509 version 1.
+        if let Err(error @ Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) = identity.keys_match() {
+            return Err(unusable(error));
+        }
+        Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity))))
     }
+
+    /// Rejects a client key with which no connection could succeed. An empty file may yet be written.
+    pub fn validate_key(&self) -> Result<(), OpenError> {
+        let validate = |key: &File| {
+            if !key.read()?.is_empty() {
+                provider()
+                    .key_provider
+                    .load_private_key(private_key(key)?)
+                    .map_err(|_| key.invalid(UNSUPPORTED_KEY))?;
+            }
+            io::Result::Ok(())
+        };
+        self.client.iter().try_for_each(|(_, key)| validate(key)).map_err(|error| OpenError::Address(error.to_string()))
+    }
+}
+
+/// Returns whether the name of an unknown URL option suggests a protection, which must not be ignored silently.
+#[must_use]
+pub fn is_security_option(name: &str) -> bool {
+    const SIGNS: [&str; 11] =
+        ["ssl", "tls", "cert", "cafile", "verif", "secur", "encrypt", "auth", "trust", "crl", "ocsp"];
+    // Anything but a plain word may be a part of a password, which a warning would show.
+    name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.[]".contains(&byte))
+        && SIGNS.iter().any(|sign| name.to_ascii_lowercase().contains(sign))
+}
+
+fn private_key(file: &File) -> io::Result<PrivateKeyDer<'static>> {
+    let bytes = file.read()?;
+    let key = PrivateKeyDer::from_pem_slice(&bytes).or_else(|_| PrivateKeyDer::try_from(bytes));
+    key.map_err(|_| file.invalid(UNSUPPORTED_KEY))
 }
 
 /// Returns the program's default crypto provider if it has installed one, and ring otherwise.

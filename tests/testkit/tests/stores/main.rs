@@ -16,6 +16,7 @@ mod store;
 #[path = "../../../../core/tests/api/subject.rs"]
 mod subject;
 mod taking;
+mod urls;
 mod usage;
 mod waiting;
 mod warnings;
