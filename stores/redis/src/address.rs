@@ -113,6 +113,11 @@ impl Address {
         Ok(Address { warning, ..address })
     }
 
+    /// Returns what messages call a node of the URL.
+    pub(crate) fn describe_seed(&self, node: &Node) -> String {
+        if self.hides_nodes { "(hidden)".to_owned() } else { node.to_string() }
+    }
+
     fn tcp(scheme: &str, rest: &str, fragment: &str, options: &Options) -> Result<Address, OpenError> {
         let form = match scheme {
             "redis" | "rediss" => Kind::Server,

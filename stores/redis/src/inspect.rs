@@ -129,7 +129,9 @@ pub async fn inspect(redis: &Redis) -> Inspection {
     let address = &redis.link.address;
     let query = |nodes| within_timeout(look_up(address.clone(), nodes, None));
     let query_seed = async |node: &Node| match query(vec![node.clone()]).await.err()? {
-        error if error.kind() == io::ErrorKind::TimedOut => Some(io::Error::other(format!("{node}: {error}"))),
+        error if error.kind() == io::ErrorKind::TimedOut => {
+            Some(io::Error::other(format!("{}: {error}", address.describe_seed(node))))
+        }
         error => Some(error),
     };
     let (topology, seed_errors) =

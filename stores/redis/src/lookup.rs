@@ -44,11 +44,11 @@ async fn query(address: &Address, node: &Node, working: Option<&Node>) -> io::Re
         Kind::Sentinel(service) => {
             let topology =
                 Connection::query_sentinel(address, node, |sentinel| primary(address, service, sentinel, working));
-            topology.await.map_err(|error| prefixed(&format_args!("Sentinel {node}"), &error))
+            topology.await.map_err(|error| prefixed(&format_args!("Sentinel {}", address.describe_seed(node)), &error))
         }
         Kind::Cluster => {
             let topology = Connection::query_server(address, node, |connection| slots(address, node, connection));
-            topology.await.map_err(|error| prefixed(node, &error))
+            topology.await.map_err(|error| prefixed(&address.describe_seed(node), &error))
         }
     }
 }

@@ -91,6 +91,15 @@ async fn an_error_does_not_quote_the_password() {
     assert!(error.contains("unknown command") && !error.contains("hidden"), "{error}");
 }
 
+#[tokio::test]
+async fn an_error_does_not_name_a_node_that_may_be_part_of_the_password() {
+    let node = format!("127.0.0.1:{}", ratelimit_testkit::free_port());
+    for (scheme, path) in [("redis", ""), ("redis+cluster", ""), ("redis+sentinel", "/main")] {
+        let error = remaining(&format!("{scheme}://:a@{node}{path}#b@{node}")).await.unwrap_err();
+        assert!(!error.contains(&node), "{error}");
+    }
+}
+
 struct Warnings(Mutex<Vec<String>>);
 
 impl log::Log for Warnings {

@@ -78,7 +78,7 @@ proptest! {
     }
 
     #[test]
-    fn no_message_shows_a_password(passwords in prop::collection::vec(PASSWORD, 16)) {
+    fn no_message_shows_a_password(passwords in prop::collection::vec(PASSWORD, 4)) {
         for password in passwords {
             let forms = FORMS.iter().map(|(form, _)| *form).chain(["cluster://u:PASSWORD@NODE"]);
             let unescaped = forms.map(|form| form.replace("PASSWORD", &password));

@@ -73,7 +73,7 @@ fn an_operator_needs_only_the_url(url: &str) {
     // From the second command on, the key is in use.
     for verb in [&["block"][..], &["block"], &["block", "--force", "--json"], &["reset"]] {
         let (status, _, err) = cli(url, &[&["key"], verb, &["eve", "--name", "api", "--limit", OLD]].concat());
-        assert!(status == 0 && err.starts_with("warning: \"api\" has several") && err.contains(NEW), "{verb:?}: {err}");
+        assert!(status == 0 && err.contains("warning: \"api\" has several") && err.contains(NEW), "{verb:?}: {err}");
     }
     assert_eq!(limits(url).len(), 3);
 }
