@@ -8,7 +8,7 @@ use ratelimit_postgres::{Postgres, inspect};
 use ratelimit_redis::Redis;
 
 /// A password of any characters, with a marker in the places that a wrong split would expose.
-const PASSWORD: &str = r"(s3cr3t|1|[/?@#:&=]|[/?@#:&=%,;+ \[\]é]|%FF|%40){1,8}";
+const PASSWORD: &str = r"1?((@|[/?#&]|[:=%,;+ \[\]é]){0,2}s3cr3t([/?#]|[@:&=,1]|%FF){0,2}){1,2}";
 const HOST: &str = r"[a-z]{1,8}\.example|192\.0\.2\.[1-9]|\[2001:db8::[1-9a-f]\]";
 
 /// Valid URLs with their descriptions.
