@@ -6,6 +6,7 @@ mod model;
 mod network;
 mod quotas;
 mod rules;
+mod search;
 mod simulation;
 #[path = "../../../../../core/tests/api/subject.rs"]
 mod subject;

@@ -1,6 +1,7 @@
 //! A cluster in simulated time: messages take time, links break, processes crash, are paused and leave.
 
 mod calls;
+mod trace;
 
 use super::event::Event;
 use super::through_bytes;
@@ -53,6 +54,7 @@ pub(super) struct Network {
     pub(super) slice_bytes: usize,
     /// Whether every fourth process is of the first release.
     pub(super) is_mixed: bool,
+    is_traced: bool,
     groups: u32,
     links: BTreeMap<(usize, usize), Link>,
     under_way: HashMap<(usize, usize, u64), VecDeque<Message>>,
@@ -91,6 +93,7 @@ impl Network {
             partitions: 0,
             slice_bytes: usize::MAX,
             is_mixed: true,
+            is_traced: super::search::traced_seed().is_some(),
             groups: 1,
             links: BTreeMap::new(),
             under_way: HashMap::new(),
@@ -346,6 +349,8 @@ impl Network {
             return;
         }
         let now = self.clock(process);
+        let Node { mode, session, .. } = &self.processes[process].node;
+        self.trace(format_args!("process {process}, {mode:?} in session {session}: {input:?}"));
         for output in self.processes[process].node.step(input, now) {
             match output {
                 Output::Send(to, message) => self.send(process, to, &message),

@@ -1,6 +1,7 @@
 //! Callers receive no more permits than the table of guarantees in `docs/reference/cluster.md` says.
 
 use super::network::Network;
+use super::search::search;
 use crate::call::{Action, Limit};
 use ratelimit_core::Policy;
 
@@ -26,8 +27,6 @@ enum Faults {
 
 /// Runs a cluster with faults for a minute, then without, and checks what the callers received.
 fn simulate(seed: u64, faults: Faults) {
-    // The last line names the simulation that failed.
-    println!("{faults:?}, seed {seed}");
     // These seeds have no process of an older release.
     let limits = match seed % 8 {
         6 | 7 => ["12/month", "sliding 12/hour by second", "bucket 12 + 1/day"],
@@ -68,6 +67,7 @@ fn simulate(seed: u64, faults: Faults) {
         }
         lost_leaders += u32::from(one_fault(&mut network, faults));
         network.count_splits();
+        network.trace(format_args!("fault: {}; {lost_leaders} leaders lost", network.summary()));
         let is_alone =
             |new: usize| !network.processes[new].is_paused && !informed.iter().any(|old| network.reaches(new, *old));
         is_new_alone |= network.alive().into_iter().any(is_alone);
@@ -152,23 +152,12 @@ fn one_fault(network: &mut Network, faults: Faults) -> bool {
     }
 }
 
-/// Runs simulations for each seed, or those that `SIMULATIONS` says: a number, or `seed=` and a seed.
-fn simulate_all(faults: Faults, usual: u32) {
-    let asked = std::env::var("SIMULATIONS").unwrap_or_default();
-    if let Some(seed) = asked.strip_prefix("seed=") {
-        return simulate(seed.parse().expect("a seed is a number"), faults);
-    }
-    for seed in 0..asked.parse().unwrap_or(ratelimit_testkit::sample(usual).into()) {
-        simulate(seed, faults);
-    }
-}
-
 #[test]
 fn harmless_faults_add_no_permits() {
-    simulate_all(Faults::Harmless, 36);
+    search(36, |seed| simulate(seed, Faults::Harmless));
 }
 
 #[test]
 fn each_crash_of_a_leader_and_each_partition_adds_at_most_one_limit() {
-    simulate_all(Faults::Any, 36);
+    search(36, |seed| simulate(seed, Faults::Any));
 }

@@ -47,6 +47,7 @@ impl Network {
             && decision.is_allowed()
         {
             *self.received.entry(call).or_default() += 1;
+            self.trace(format_args!("permit for {call:?}, {} remain", decision.remaining));
         }
     }
 }
