@@ -1,6 +1,7 @@
 //! A cluster in simulated time: messages take time, links break, processes crash, are paused and leave.
 
 mod calls;
+mod detector;
 mod trace;
 
 use super::event::Event;
@@ -14,8 +15,6 @@ use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
 
 /// How long a process waits for a decision.
 const DEADLINE_MS: u64 = 50;
-/// After this time a process that does not answer is reported as down.
-const DETECTION_MS: u64 = 900;
 
 pub(super) struct Process {
     pub(super) node: Node,
@@ -28,13 +27,6 @@ pub(super) struct Process {
     /// The links that it uses, by the other process.
     links: BTreeMap<usize, u64>,
     wake_at_ms: u64,
-}
-
-/// The connection of two processes, direct or through a third one.
-struct Link {
-    number: u64,
-    /// When messages stopped to arrive.
-    silent_since_ms: Option<u64>,
 }
 
 pub(super) struct Network {
@@ -56,7 +48,10 @@ pub(super) struct Network {
     pub(super) is_mixed: bool,
     is_traced: bool,
     groups: u32,
-    links: BTreeMap<(usize, usize), Link>,
+    /// The number of each connection of two processes, direct or through a third one.
+    links: BTreeMap<(usize, usize), u64>,
+    /// Since when a running process has not reached another one.
+    silent_since_ms: BTreeMap<(usize, usize), u64>,
     under_way: HashMap<(usize, usize, u64), VecDeque<Message>>,
     /// When the last message between two processes arrives, so that none overtakes another.
     last_arrival: HashMap<(usize, usize, u64), u64>,
@@ -96,6 +91,7 @@ impl Network {
             is_traced: super::search::traced_seed().is_some(),
             groups: 1,
             links: BTreeMap::new(),
+            silent_since_ms: BTreeMap::new(),
             under_way: HashMap::new(),
             last_arrival: HashMap::new(),
             events: BinaryHeap::new(),
@@ -185,7 +181,7 @@ impl Network {
         }
         self.number += 1;
         let number = self.number;
-        self.links.insert(pair(a, b), Link { number, silent_since_ms: None });
+        self.links.insert(pair(a, b), number);
         for (process, other) in [(a, b), (b, a)] {
             let after_ms = self.random.below(4);
             self.last_arrival.insert((other, process, number), self.now_ms + after_ms);
@@ -195,7 +191,7 @@ impl Network {
 
     /// Closes a link. Messages under way are lost.
     pub(super) fn disconnect(&mut self, a: usize, b: usize) {
-        let Some(Link { number, .. }) = self.links.remove(&pair(a, b)) else { return };
+        let Some(number) = self.links.remove(&pair(a, b)) else { return };
         for (process, other) in [(a, b), (b, a)] {
             let after_ms = self.random.below(10);
             self.schedule(after_ms, Event::Closed(process, other, number));
@@ -311,33 +307,6 @@ impl Network {
         if let Some(message) = self.under_way.get_mut(&(from, to, link)).and_then(VecDeque::pop_front) {
             let id = self.processes[from].node.id;
             self.input(to, Input::Received(id, message));
-        }
-    }
-
-    /// Does what the failure detector does: it closes silent links, and connects processes that reach each other.
-    fn supervise(&mut self) {
-        self.count_splits();
-        let alive = self.alive();
-        for (index, &a) in alive.iter().enumerate() {
-            for &b in &alive[..index] {
-                if self.reaches(a, b) {
-                    match self.links.get_mut(&pair(a, b)) {
-                        Some(link) => link.silent_since_ms = None,
-                        None => self.connect(a, b),
-                    }
-                } else if let Some(link) = self.links.get_mut(&pair(a, b)) {
-                    let since_ms = *link.silent_since_ms.get_or_insert(self.now_ms);
-                    if self.now_ms - since_ms >= DETECTION_MS {
-                        self.disconnect(a, b);
-                        // A paused process detects nothing.
-                        for (process, other) in [(a, b), (b, a)] {
-                            if self.runs(process) {
-                                self.schedule(10, Event::Down(process, other));
-                            }
-                        }
-                    }
-                }
-            }
         }
     }
 

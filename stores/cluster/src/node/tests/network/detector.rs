@@ -1,0 +1,38 @@
+//! The failure detector of the simulated processes.
+
+use super::{Event, Network, pair};
+
+/// After this time a process that does not answer is reported as down.
+const DETECTION_MS: u64 = 900;
+
+impl Network {
+    /// Closes silent links, and connects processes that reach each other.
+    pub(super) fn supervise(&mut self) {
+        self.count_splits();
+        let alive = self.alive();
+        for (index, &a) in alive.iter().enumerate() {
+            for &b in &alive[..index] {
+                if self.reaches(a, b) {
+                    self.silent_since_ms.remove(&(a, b));
+                    self.silent_since_ms.remove(&(b, a));
+                    self.connect(a, b);
+                } else {
+                    self.suspect(a, b);
+                    self.suspect(b, a);
+                }
+            }
+        }
+    }
+
+    /// Runs a process's timeout for a peer that it does not reach. That of a paused process starts when it resumes.
+    fn suspect(&mut self, process: usize, other: usize) {
+        let id = self.processes[other].node.id;
+        let is_member = self.processes[process].node.peers.iter().any(|(known, peer)| known == id && peer.is_up);
+        if !self.runs(process) || !(is_member || self.links.contains_key(&pair(process, other))) {
+            self.silent_since_ms.remove(&(process, other));
+        } else if self.now_ms - *self.silent_since_ms.entry((process, other)).or_insert(self.now_ms) >= DETECTION_MS {
+            self.disconnect(process, other);
+            self.schedule(10, Event::Down(process, other));
+        }
+    }
+}
