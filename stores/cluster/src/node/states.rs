@@ -156,6 +156,11 @@ impl Node {
             }
             (Body::Yes(_) | Body::ShortYes { .. }, _) => self.send(from, session, Body::End),
             (Body::Fetch { at, keys }, _) if is_answer => self.send_slice(from, session, at, &keys),
+            // That leader may wait for a slice of an earlier session, while the process that this one follows is
+            // leaving too and waits for that leader. A greeting restarts the transfer.
+            (Body::Fetch { .. } | Body::Probe, Mode::Following(leader, _)) if self.is_leaving && leader != from => {
+                self.greet(&[from]);
+            }
             (Body::Slice { books, next }, Mode::Leading) if is_answer && self.has_joined(from, session) => {
                 self.on_slice(from, &books, next);
             }

@@ -8,8 +8,8 @@ use crate::node::{Input, Mode};
 const KEYS: usize = 300;
 const LIMITS: [&str; 3] = ["9/day", "sliding 9/hour", "bucket 9 + 1/day"];
 
-/// Three processes have each taken one permit of many keys. The leader has begun to leave, and the first slices are moving.
-fn moving() -> Group {
+/// Three processes have each taken one permit of many keys.
+fn filled() -> Group {
     let mut group = Group::new(3, 1_000);
     for process in 0..3 {
         group.nodes[process].slice_bytes = 200;
@@ -18,6 +18,12 @@ fn moving() -> Group {
             let _ = take(&mut group, process, &limit(LIMITS[number % 3]), &number.to_string());
         }
     }
+    group
+}
+
+/// The leader has begun to leave, and the first slices are moving.
+fn moving() -> Group {
+    let mut group = filled();
     group.inputs.push_back((0, Input::Leave));
     group.run(40);
     assert!(group.nodes[1].mode == Mode::Leading && group.nodes[1].is_fetching());
@@ -98,4 +104,13 @@ fn a_process_that_leaves_waits_for_a_silent_one_but_not_for_one_that_has_ended()
     assert_eq!(group.nodes[0].mode, Mode::Waiting);
     group.step(0, Input::Ended(id(1)));
     assert_eq!(group.nodes[0].mode, Mode::Left);
+}
+
+#[test]
+fn two_followers_can_leave_together() {
+    let mut group = filled();
+    group.inputs.extend([(1, Input::Leave), (2, Input::Leave)]);
+    later(&mut group, 500);
+    assert_eq!([1, 2].map(|process| group.nodes[process].mode), [Mode::Left; 2]);
+    assert_eq!(take(&mut group, 0, &limit(LIMITS[0]), "0").remaining, 5);
 }
