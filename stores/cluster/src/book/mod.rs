@@ -131,6 +131,13 @@ impl Books {
         }
     }
 
+    /// Gives a process an empty share if it has none. Slices correct the leader's copy only for keys that they contain.
+    pub(crate) fn ensure_share(&mut self, owner: NodeId, limit: &Limit, key: StoredKey) {
+        if let Ok(table) = self.table(limit) {
+            table.edit(owner, key, |_, _| {});
+        }
+    }
+
     /// Subtracts what a process rolled back or refunded.
     pub(crate) fn subtract(&mut self, owner: NodeId, limit: &Limit, key: &StoredKey, change: &Change) {
         if let Some(table) = self.tables.get_mut(limit) {

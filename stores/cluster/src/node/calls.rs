@@ -3,7 +3,7 @@
 use super::message::{Body, NodeId, Outcome, Session, WireDecision};
 use super::{CallId, Mode, Node, Output};
 use crate::book::{Change, Done};
-use crate::call::{ClusterCall, Limit, Operation, Reply, StoredKey};
+use crate::call::{Action, ClusterCall, Limit, Operation, Reply, StoredKey};
 
 /// The most calls in flight to the leader, or decided in one step. More would delay the heartbeats, so that a burst
 /// would look like a pause.
@@ -34,6 +34,21 @@ impl Node {
         self.backlog.remove(&id);
         if let Some(pending) = self.in_flight.get_mut(&id) {
             pending.is_cancelled = true;
+        }
+    }
+
+    /// Marks in the book the keys for which the previous leader may count a Grant that never arrived.
+    pub(super) fn mark_unanswered(&mut self) {
+        for Pending { call, .. } in self.in_flight.values() {
+            match &call.operation {
+                Operation::Quota { key, action: Action::Charge { .. }, .. } => {
+                    self.books.expect_charge(self.id, &call.limit, key.clone());
+                }
+                Operation::Take { key, .. } | Operation::Quota { key, action: Action::Take { .. }, .. } => {
+                    self.books.ensure_share(self.id, &call.limit, key.clone());
+                }
+                _ => {}
+            }
         }
     }
 
@@ -203,6 +218,8 @@ impl Node {
 
     fn undo(&mut self, limit: Limit, key: StoredKey, change: Change) {
         if let Mode::Following(leader, session) = self.mode {
+            // The Undo can be lost with its connection.
+            self.books.ensure_share(self.id, &limit, key.clone());
             self.send(leader, session, Body::Undo { limit, key, change });
         }
     }

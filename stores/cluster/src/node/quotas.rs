@@ -3,7 +3,7 @@
 use super::calls::MAX_IN_FLIGHT;
 use super::message::{Body, Book, Outcome, Session, WireDecision};
 use super::{Mode, Node, NodeId};
-use crate::call::{Action, Limit, Operation, StoredKey};
+use crate::call::{Limit, StoredKey};
 use std::sync::Arc;
 
 impl Node {
@@ -50,15 +50,6 @@ impl Node {
         }
         for (limit, key) in self.round.iter().flat_map(|round| &round.keys) {
             self.books.restore(limit, [key], is_missing);
-        }
-    }
-
-    /// Marks in the book the charges to which the previous leader did not reply.
-    pub(super) fn expect_charges(&mut self) {
-        for pending in self.in_flight.values() {
-            if let Operation::Quota { key, action: Action::Charge { .. }, .. } = &pending.call.operation {
-                self.books.expect_charge(self.id, &pending.call.limit, key.clone());
-            }
         }
     }
 

@@ -26,7 +26,7 @@ impl Node {
         self.round = None;
         self.forget_others();
         self.is_served = false;
-        self.expect_charges();
+        self.mark_unanswered();
         self.backlog
             .extend(std::mem::take(&mut self.in_flight).into_iter().filter(|(_, pending)| !pending.is_cancelled));
         // At the end of this step Hello is sent, if the process still waits.

@@ -114,3 +114,19 @@ fn two_followers_can_leave_together() {
     assert_eq!([1, 2].map(|process| group.nodes[process].mode), [Mode::Left; 2]);
     assert_eq!(take(&mut group, 0, &limit(LIMITS[0]), "0").remaining, 5);
 }
+
+#[test]
+fn slices_roll_back_a_grant_that_no_caller_received() {
+    for loses_undo in [false, true] {
+        let (mut group, limit) = (filled(), limit(LIMITS[0]));
+        let operation = Operation::Take { key: key("new"), cost: 1 };
+        group.next_call += 1;
+        let call =
+            Input::Call(group.next_call, ClusterCall { limit: limit.clone(), now_ms: None, operation }, u64::MAX);
+        group.inputs.extend([(1, call), (1, Input::Cancel(group.next_call))]);
+        group.run(3 + usize::from(loses_undo));
+        assert_eq!(group.inputs.drain(..).count(), 1);
+        group.step(1, Input::Leave);
+        assert_eq!(take(&mut group, 0, &limit, "new").remaining, 8);
+    }
+}
