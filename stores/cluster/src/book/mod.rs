@@ -186,6 +186,16 @@ impl Books {
         }
     }
 
+    /// Adds the shares of a process for those keys of which it has none.
+    pub(crate) fn fill_gaps(&mut self, owner: NodeId, book: &Book) {
+        for (limit, shares) in book {
+            let Ok(table) = self.table(limit) else { continue };
+            let is_gap = |key| table.rows.get(key).is_none_or(|row| row.shares.iter().all(|(id, _)| *id != owner));
+            let gaps: Vec<_> = shares.iter().filter(|(key, _)| is_gap(key)).cloned().collect();
+            table.load(owner, &gaps);
+        }
+    }
+
     /// Forgets the books of some processes. Returns the processes whose book was not empty.
     pub(crate) fn retain(&mut self, keep: impl Fn(NodeId) -> bool) -> BTreeSet<NodeId> {
         self.tables.values_mut().flat_map(|table| table.retain(&keep)).collect()

@@ -110,6 +110,13 @@ impl Node {
         self.send(to, session, Body::Slice { books, next });
     }
 
+    /// Completes a partial book from an older copy, because its owner may crash before its last slice.
+    pub(super) fn use_older_copy(&mut self, owner: NodeId, book: &Book) {
+        if owner != self.id && self.peers.get(owner).is_partial {
+            self.books.fill_gaps(owner, book);
+        }
+    }
+
     /// Stores a slice. After the last one, a leaving process may exit.
     pub(super) fn on_slice(&mut self, from: NodeId, books: &[(NodeId, Session, Book)], next: Option<Cursor>) {
         let requested = self.peers.get(from).transfer.take_if(|transfer| transfer.turn == Turn::Asked);
@@ -125,6 +132,8 @@ impl Node {
         for (id, session, book) in books {
             if *id == from || self.is_newer(*id, *session) {
                 self.books.load(*id, book);
+            } else {
+                self.use_older_copy(*id, book);
             }
         }
         self.use_backups_of(books);

@@ -255,6 +255,8 @@ impl Node {
             if *id != from && self.is_newer(*id, *session) {
                 self.books.replace(*id, book);
                 self.peers.get(*id).set_complete(*session);
+            } else {
+                self.use_older_copy(*id, book);
             }
         }
         let peer = self.peers.get(from);

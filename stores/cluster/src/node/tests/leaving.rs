@@ -130,3 +130,13 @@ fn slices_roll_back_a_grant_that_no_caller_received() {
         assert_eq!(take(&mut group, 0, &limit, "new").remaining, 8);
     }
 }
+
+#[test]
+fn a_follower_can_crash_while_the_slices_move() {
+    let mut group = moving();
+    group.inputs.retain(|(to, _)| *to != 2);
+    super::quotas::crash(&mut group, 2);
+    for number in 0..KEYS {
+        assert_eq!(take(&mut group, 1, &limit(LIMITS[number % 3]), &number.to_string()).remaining, 5, "{number}");
+    }
+}
