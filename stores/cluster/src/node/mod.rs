@@ -23,7 +23,7 @@ use slices::{Round, SLICE_BYTES};
 use std::collections::BTreeMap;
 
 /// A process that took no step for this long was paused. Peers take longer than this to report it as down.
-const PAUSE_MS: u64 = 500;
+pub(crate) const PAUSE_MS: u64 = 500;
 /// Longest time between two steps while nothing happens.
 const TICK_MS: u64 = 200;
 /// Time between two slices of a sweep or of the backups, in which the leader serves calls and followers catch up.
