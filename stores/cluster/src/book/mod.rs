@@ -170,10 +170,12 @@ impl Books {
         self.load(owner, book);
     }
 
-    /// Forgets the share that a process has of a key.
-    pub(crate) fn forget_share(&mut self, owner: NodeId, limit: &Limit, key: &StoredKey) {
-        if let Some(table) = self.tables.get_mut(limit) {
-            table.forget_share(owner, key);
+    /// Forgets the shares that some processes have of a key, or of all keys of a limiter.
+    pub(crate) fn retain_shares(&mut self, limit: &Limit, key: Option<&StoredKey>, keep: impl Fn(NodeId) -> bool) {
+        match (self.tables.get_mut(limit), key) {
+            (Some(table), Some(key)) => table.retain_shares(key, keep),
+            (Some(table), None) => drop(table.retain(keep)),
+            (None, _) => {}
         }
     }
 

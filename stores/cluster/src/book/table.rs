@@ -166,10 +166,10 @@ impl Table {
         }
     }
 
-    /// Forgets the share that a process has of a key.
-    pub(crate) fn forget_share(&mut self, owner: NodeId, key: &StoredKey) {
+    /// Forgets the shares that some processes have of a key.
+    pub(crate) fn retain_shares(&mut self, key: &StoredKey, keep: impl Fn(NodeId) -> bool) {
         let Some(row) = self.rows.get_mut(key) else { return };
-        row.shares.retain(|(id, _)| *id != owner);
+        row.shares.retain(|(id, _)| keep(*id));
         row.forget_sum();
         if row.shares.is_empty() {
             self.reset(key);
@@ -182,6 +182,7 @@ impl Table {
         if self.owners().all(&keep) {
             return forgotten;
         }
+        self.sweeps.full_until_ms = 0;
         self.owners.retain(|id| keep(*id));
         self.sweeps.owners_left.retain(|id| keep(*id));
         self.rows.retain(|_, row| {

@@ -25,6 +25,8 @@ pub(crate) const QUOTAS: &str = "quotas";
 pub(crate) const CALENDARS: &str = "calendars";
 /// The feature name for the messages Clock and Clamp.
 pub(crate) const CLOCKS: &str = "clocks";
+/// The feature name for the messages Resets and Stored.
+pub(crate) const HANDOVER: &str = "handover";
 const MAX_INTRODUCTION: usize = 1_024;
 /// How long an unauthenticated connection may stay open.
 const DEADLINE: Duration = Duration::from_secs(2);

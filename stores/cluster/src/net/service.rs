@@ -4,7 +4,7 @@ use crate::net::connection::lock;
 use crate::net::fork::NotInherited;
 use crate::net::frame::{Damaged, Frame};
 use crate::net::hub::{Hub, Joined};
-use crate::net::introduction::{CALENDARS, CLOCKS, HandshakeError, Introduction, QUOTAS, SLICES, introduce};
+use crate::net::introduction::{CALENDARS, CLOCKS, HANDOVER, HandshakeError, Introduction, QUOTAS, SLICES, introduce};
 use crate::net::roster::Roster;
 use crate::net::tls::{Role, Tls};
 use crate::status::ClusterStatus;
@@ -334,7 +334,7 @@ impl Service {
             member: self.hub.member(),
             port: address.port(),
             announce: *announce,
-            knows: vec![SLICES.into(), QUOTAS.into(), CALENDARS.into(), CLOCKS.into()],
+            knows: vec![SLICES.into(), QUOTAS.into(), CALENDARS.into(), CLOCKS.into(), HANDOVER.into()],
         }
     }
 

@@ -5,7 +5,7 @@ use crate::net::callers::Callers;
 use crate::net::clock::Clock;
 use crate::net::connection::Connection;
 use crate::net::frame::{Frame, Link, Relay, Relayed};
-use crate::net::introduction::{CALENDARS, CLOCKS, QUOTAS, SLICES};
+use crate::net::introduction::{CALENDARS, CLOCKS, HANDOVER, QUOTAS, SLICES};
 use crate::net::members::{Event, Members};
 use crate::net::routes::{Change, Route, Routes};
 use crate::net::targets::Targets;
@@ -251,6 +251,7 @@ impl State {
                         (QUOTAS, Input::KnowsQuotas(id)),
                         (CALENDARS, Input::KnowsCalendars(id)),
                         (CLOCKS, Input::KnowsClocks(id)),
+                        (HANDOVER, Input::KnowsHandover(id)),
                     ] {
                         if self.routes.knows(id, messages) {
                             self.step(input, now);

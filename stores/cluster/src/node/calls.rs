@@ -144,7 +144,7 @@ impl Node {
         }
         let limit = &call.limit;
         match &call.operation {
-            Operation::Reset { key } => self.broadcast_reset(limit, Some(vec![key.clone()])),
+            Operation::Reset { key } => self.broadcast_reset(limit, Some(key)),
             Operation::Clear => self.broadcast_reset(limit, None),
             Operation::Take { .. }
             | Operation::Peek { .. }
@@ -178,12 +178,6 @@ impl Node {
             if let Some(session) = self.peers.session_of(owner) {
                 self.send(owner, session, Body::Reset { limit: limit.clone(), keys: Some(keys) });
             }
-        }
-    }
-
-    fn broadcast_reset(&mut self, limit: &Limit, keys: Option<Vec<StoredKey>>) {
-        for (follower, session) in self.peers.followers() {
-            self.send(follower, session, Body::Reset { limit: limit.clone(), keys: keys.clone() });
         }
     }
 

@@ -1,5 +1,6 @@
 //! The messages between nodes, and their wire format.
 
+use super::resets::LoggedReset;
 use crate::book::{Backup, Change, Clamp, Cursor, Share};
 use crate::call::{ClusterCall, Limit, StoredKey};
 use ratelimit_core::{Decision, Kind};
@@ -73,6 +74,10 @@ pub(crate) enum Body {
     Clock { unix_ms: u64 },
     /// Moves a follower's share of a key back in time.
     Clamp { limit: Limit, key: StoredKey, clamp: Clamp },
+    /// Entries of the sender's reset log. This and the next one are only for a process that supports handovers.
+    Resets(Vec<LoggedReset>),
+    /// Confirms the last slice of a process that stays.
+    Stored,
 }
 
 /// What a process says about itself in Hello and Yes.
@@ -282,9 +287,19 @@ mod tests {
         bodies.into_iter().map(|body| Message { from: 3, to: 4, body }).collect()
     }
 
+    fn handover_examples() -> Vec<Message> {
+        let (limit, leader) =
+            (Limit::new("api", &Policy::parse_stack("9/month").unwrap()), NodeId { started_ms: 5, random: 6 });
+        let reset = |number, key| super::LoggedReset { leader, number, limit: limit.clone(), key };
+        let resets = vec![reset(7, Some(StoredKey::new("ada".as_key()))), reset(8, None)];
+        [Body::Resets(resets), Body::Stored].map(|body| Message { from: 3, to: 4, body }).into()
+    }
+
     #[test]
     fn a_message_is_read_as_it_was_written() {
-        for message in [examples(), quota_examples(), calendar_examples(), clock_examples()].concat() {
+        for message in
+            [examples(), quota_examples(), calendar_examples(), clock_examples(), handover_examples()].concat()
+        {
             assert_eq!(Message::decode(&message.encode().unwrap()), Ok(message));
         }
     }
@@ -297,6 +312,7 @@ mod tests {
             (quota_examples(), include_str!("../../tests/fixtures/protocol-1-quotas.txt")),
             (calendar_examples(), include_str!("../../tests/fixtures/protocol-1-calendars.txt")),
             (clock_examples(), include_str!("../../tests/fixtures/protocol-1-clocks.txt")),
+            (handover_examples(), include_str!("../../tests/fixtures/protocol-1-handover.txt")),
         ] {
             let written: Vec<_> =
                 messages.iter().map(|message| ratelimit_shared::hex(&message.encode().unwrap())).collect();
@@ -306,7 +322,9 @@ mod tests {
 
     #[test]
     fn damaged_bytes_are_refused() {
-        for message in [examples(), quota_examples(), calendar_examples(), clock_examples()].concat() {
+        for message in
+            [examples(), quota_examples(), calendar_examples(), clock_examples(), handover_examples()].concat()
+        {
             let bytes = message.encode().unwrap();
             for length in 0..bytes.len() {
                 assert_eq!(Message::decode(&bytes[..length]), Err(MessageError::Damaged), "{length} of {message:?}");

@@ -5,9 +5,11 @@
 
 mod calls;
 mod clocks;
+mod handover;
 mod message;
 mod peers;
 mod quotas;
+mod resets;
 mod slices;
 mod states;
 #[cfg(test)]
@@ -16,9 +18,11 @@ mod tests;
 use crate::book::{Books, Cursor};
 use crate::call::{ClusterCall, Reply};
 use calls::Pending;
+use handover::Handover;
 use message::Body;
 pub(crate) use message::{Book, Message, NodeId, Outcome, Session, WireDecision};
 use peers::Peers;
+use resets::ResetLog;
 use slices::{Round, SLICE_BYTES};
 use std::collections::BTreeMap;
 
@@ -61,6 +65,8 @@ pub(crate) enum Input {
     KnowsCalendars(NodeId),
     /// A process was found that supports the messages for wrong clocks.
     KnowsClocks(NodeId),
+    /// A process was found that logs resets, and takes the books of a former leader.
+    KnowsHandover(NodeId),
     /// Messages to and from a process are delivered FIFO until the next `Closed`.
     Opened(NodeId),
     /// A connection closed. Messages in flight may be lost.
@@ -114,6 +120,8 @@ pub(crate) struct Node {
     has_searched: bool,
     peers: Peers,
     books: Books,
+    handover: Option<Handover>,
+    resets: ResetLog,
     /// Calls that were not yet sent to a leader in this session, and those that were.
     backlog: BTreeMap<CallId, Pending>,
     in_flight: BTreeMap<CallId, Pending>,
@@ -146,6 +154,8 @@ impl Node {
             has_searched: false,
             peers: Peers::default(),
             books: Books::new(max_identities),
+            handover: None,
+            resets: ResetLog::default(),
             backlog: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             is_served: false,
@@ -170,7 +180,7 @@ impl Node {
         let was_paused = now.mono_ms.saturating_sub(self.now.mono_ms) >= PAUSE_MS;
         self.now = now;
         if was_paused {
-            self.enter_waiting();
+            self.step_down(Handover::AfterPause);
             // All processes that this one knows may have been replaced.
             self.has_searched = false;
             self.outputs.push(Output::Search);
@@ -198,6 +208,10 @@ impl Node {
             Input::KnowsClocks(peer) => {
                 self.find(peer);
                 self.peers.get(peer).knows_clocks = true;
+            }
+            Input::KnowsHandover(peer) => {
+                self.find(peer);
+                self.peers.get(peer).knows_handover = true;
             }
             Input::Opened(peer) => self.meet(peer),
             Input::Closed(peer) => {
@@ -280,6 +294,7 @@ impl Node {
 
     fn send(&mut self, to: NodeId, session: Session, mut body: Body) {
         self.report_clock(to);
+        self.share_resets(to);
         self.adapt(to, &mut body);
         self.outputs.push(Output::Send(to, Message { from: self.session, to: session, body }));
     }

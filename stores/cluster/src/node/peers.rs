@@ -2,7 +2,7 @@
 
 use super::message::{NodeId, Session};
 use super::slices::Transfer;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// How long decisions are marked as degraded after a process was lost.
 const DEGRADED_MS: u64 = 600_000;
@@ -28,6 +28,9 @@ pub(super) struct Peer {
     pub(super) knows_quotas: bool,
     pub(super) knows_calendars: bool,
     pub(super) knows_clocks: bool,
+    pub(super) knows_handover: bool,
+    /// How many entries of this process's reset log it has.
+    pub(super) resets_sent: u64,
     /// Its wall clock minus this process's monotonic one.
     pub(super) offset_ms: Option<i64>,
     /// The session and the offset of this process when it last reported its own clock.
@@ -150,14 +153,18 @@ impl Peers {
         self.iter().filter(|(_, peer)| peer.has_joined).map(|(id, peer)| (id, peer.session)).collect()
     }
 
-    /// Starts a new session, in which no peer has joined yet. Without `keep_books`, the books are dropped too.
-    pub(super) fn start_session(&mut self, keep_books: bool) {
-        for peer in self.0.values_mut() {
-            (peer.has_joined, peer.transfer) = (false, None);
-            if !keep_books {
+    /// Starts a new session, in which no peer has joined yet. Returns the peers whose books are kept.
+    pub(super) fn start_session(&mut self, keeps_book: impl Fn(&Peer) -> bool) -> BTreeSet<NodeId> {
+        let mut kept = BTreeSet::new();
+        for (id, peer) in &mut self.0 {
+            if keeps_book(peer) {
+                kept.insert(*id);
+            } else {
                 peer.set_complete(0);
             }
+            (peer.has_joined, peer.transfer) = (false, None);
         }
+        kept
     }
 
     /// Forgets lost processes that have no book and no longer count.

@@ -127,7 +127,7 @@ impl Node {
         }
         // A Grant that was lost with its connection must not stay counted when the call is retried.
         for (limit, key) in self.round.iter().flat_map(|round| &round.keys) {
-            self.books.forget_share(from, limit, key);
+            self.books.retain_shares(limit, Some(key), |owner| owner != from);
         }
         for (id, session, book) in books {
             if *id == from || self.is_newer(*id, *session) {
@@ -141,15 +141,13 @@ impl Node {
             self.peers.get(from).transfer = Some(Transfer { next, turn: Turn::Answered, ..transfer });
             return;
         }
+        // A former leader drops the others' books midway if another leader has confirmed them.
+        transfer.sessions.retain(|(id, _)| books.iter().any(|(owner, ..)| owner == id));
         for (id, session) in transfer.sessions {
             if id == from || self.is_newer(id, session) {
                 self.peers.get(id).set_complete(session);
             }
         }
-        let peer = self.peers.get(from);
-        if peer.is_leaving {
-            let session = peer.session;
-            self.send(from, session, Body::Welcome);
-        }
+        self.confirm_books(from);
     }
 }

@@ -1,5 +1,6 @@
 //! Leader election: the transitions between waiting, following and leading.
 
+use super::handover::Handover;
 use super::message::{Body, Book, Greeting, MAX_BOOKS, MAX_BYTES, Message, NodeId, Session};
 use super::{Mode, Node, Output};
 use crate::book::{Cursor, SizeBudget};
@@ -33,26 +34,6 @@ impl Node {
         self.repeat_at_ms = self.now.mono_ms;
     }
 
-    /// Drops what this process counted for others, and tells its followers. A leaving process keeps the books, to hand
-    /// them over.
-    fn forget_others(&mut self) {
-        for (follower, session) in self.peers.followers() {
-            self.send(follower, session, Body::End);
-        }
-        self.peers.start_session(self.is_leaving);
-        if self.is_leaving {
-            return;
-        }
-        let forgotten = self.books.retain(|owner| owner == self.id);
-        if forgotten.into_iter().any(|owner| self.peers.is_gone(owner, self.now.mono_ms)) {
-            log::warn!(
-                "ratelimit cluster {}: this process was paused or found an older leader, and dropped the counters of \
-                 members that have exited; their permits can be granted again",
-                self.cluster
-            );
-        }
-    }
-
     fn greet(&mut self, peers: &[NodeId]) {
         let mut greeting = None;
         for &peer in peers {
@@ -68,20 +49,15 @@ impl Node {
     }
 
     fn needs_slices(&mut self, peer: NodeId) -> bool {
-        self.peers.get(peer).knows_slices && self.books.exceed(self.slice_bytes)
-    }
-
-    /// Returns whose books this process hands over, with their sessions. A partial book counts as older than a complete
-    /// one.
-    pub(super) fn passed_on(&self) -> impl Iterator<Item = (NodeId, Session)> {
-        let stored = self.peers.iter().map(|(id, peer)| (id, peer.session - Session::from(peer.is_partial)));
-        stored.filter(|(_, session)| self.is_leaving && *session > 0)
+        let peer = self.peers.get(peer);
+        (peer.knows_handover && self.handover.is_some()) || (peer.knows_slices && self.books.exceed(self.slice_bytes))
     }
 
     fn greeting(&self) -> Arc<Greeting> {
         let mut room = SizeBudget { bytes: MAX_BOOKS, left_out: 0 };
         let book = self.books.of(self.id, &mut room);
-        let others = self.passed_on().map(|(id, session)| (id, session, self.books.of(id, &mut room))).collect();
+        let others = self.passed_on().filter(|_| self.is_leaving);
+        let others = others.map(|(id, session)| (id, session, self.books.of(id, &mut room))).collect();
         if room.left_out > 0 {
             log::warn!(
                 "ratelimit cluster: {} keys do not fit in a message of {MAX_BYTES} bytes; their permits can be granted again",
@@ -123,6 +99,8 @@ impl Node {
         self.find(peer);
         self.peers.get(peer).is_open = true;
         self.peers.get(peer).reported = None;
+        self.peers.get(peer).resets_sent = 0;
+        self.share_resets(peer);
         match self.mode {
             Mode::Waiting => self.greet(&[peer]),
             Mode::Leading => self.send(peer, 0, Body::Probe),
@@ -145,6 +123,7 @@ impl Node {
         let is_answer = to == self.session;
         match (body, self.mode) {
             (Body::Clock { unix_ms }, _) => self.peers.get(from).offset_ms = Some(self.offset_ms(unix_ms)),
+            (Body::Resets(resets), _) => self.on_resets(from, resets),
             (Body::Hello(greeting), _) => self.on_hello(from, session, greeting.leaving, Some(&greeting)),
             (Body::ShortHello { leaving }, _) => self.on_hello(from, session, leaving, None),
             (Body::Yes(greeting), _) if is_answer && self.takes_yes(from, session) => {
@@ -168,10 +147,11 @@ impl Node {
             (Body::Reset { limit, keys }, Mode::Waiting) if is_answer && self.is_leaving => {
                 self.books.reset(&limit, keys.as_deref());
             }
+            (Body::Stored, Mode::Following(leader, _)) if is_answer && leader == from => self.end_handover(),
             (Body::End, Mode::Following(leader, _)) if is_answer && leader == from => self.enter_waiting(),
             (Body::Welcome, Mode::Waiting | Mode::Following(..)) if is_answer && self.is_leaving => self.finish(),
             (Body::Welcome, Mode::Waiting) if is_answer => self.follow(from, session),
-            (Body::Probe, Mode::Leading) if self.is_older(from) => self.enter_waiting(),
+            (Body::Probe, Mode::Leading) if self.is_older(from) => self.step_down(Handover::AfterMerge),
             // The leader does not count this process as a follower, so rejoin.
             (Body::Probe, Mode::Following(leader, _)) if leader == from => self.enter_waiting(),
             (body @ (Body::Ask { .. } | Body::Undo { .. }), Mode::Waiting) if is_answer => {
@@ -203,8 +183,11 @@ impl Node {
         match self.mode {
             Mode::Leading if session >= stored => {
                 self.store(from, session, greeting);
-                if !leaving || !self.peers.get(from).is_partial {
+                if !leaving {
                     self.send(from, session, Body::Welcome);
+                }
+                if (leaving || greeting.is_none()) && !self.peers.get(from).is_partial {
+                    self.confirm_books(from);
                 }
             }
             Mode::Waiting if is_older => {
@@ -282,11 +265,6 @@ impl Node {
         }
     }
 
-    fn follow(&mut self, leader: NodeId, session: Session) {
-        self.mode = Mode::Following(leader, session);
-        self.forget_others();
-    }
-
     /// Becomes the leader if every reachable process has responded.
     pub(super) fn lead_if_complete(&mut self) {
         if self.mode != Mode::Waiting || !self.peers.have_answered() {
@@ -299,6 +277,7 @@ impl Node {
             }
         } else if self.has_searched {
             (self.mode, self.repeat_at_ms) = (Mode::Leading, self.now.mono_ms);
+            self.handover = None;
             self.use_backups();
         }
     }

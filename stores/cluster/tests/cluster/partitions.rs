@@ -93,18 +93,19 @@ fn a_replacement_on_another_port_restores_connected_but_not_missing() {
 }
 
 #[test]
-fn a_merge_warns_that_it_drops_the_counters_of_a_member_that_left_the_younger_side() {
+fn a_merge_keeps_the_counters_of_a_member_that_left_the_younger_side() {
     let (mut processes, links) = linked::<3>();
     let cut = |is_cut| [1, 2].map(|younger| links[younger][0].cut(is_cut));
     cut(true);
     processes[1].until("leads", 1..);
-    processes[2].until("check 100/day 1", 1..);
+    processes[2].until("check 7/day 1", 1..);
     processes.remove(2).leave();
     processes[1].until("connected", ..1);
-    assert_eq!(processes[1].ask("logged dropped the counters"), 0);
+    let left = processes[1].ask("left 7/day");
+    assert!(left < processes[0].ask("left 7/day"));
     cut(false);
-    processes[1].until("logged dropped the counters of members that have exited", 1..);
-    assert_eq!(processes[1].ask("logged ratelimit cluster default: this process was paused or found"), 1);
+    processes[0].until("left 7/day", left..=left);
+    assert_eq!(processes[1].ask("logged dropped the counters"), 0);
 }
 
 #[test]

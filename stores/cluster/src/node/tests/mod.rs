@@ -1,9 +1,11 @@
 mod clocks;
 mod event;
 mod group;
+mod handover;
 mod leaving;
 mod model;
 mod network;
+mod pauses;
 mod quotas;
 mod rules;
 mod search;

@@ -56,7 +56,7 @@ fn kind(message: &Message) -> Option<Kind> {
         Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. } | Body::Slice { .. } => {
             panic!("no process has said that it knows slices")
         }
-        Body::Backup { .. } | Body::Clock { .. } | Body::Clamp { .. } => {
+        Body::Backup { .. } | Body::Clock { .. } | Body::Clamp { .. } | Body::Resets(_) | Body::Stored => {
             panic!("no process has announced that feature")
         }
     })
@@ -88,6 +88,8 @@ impl Both {
     fn input(&mut self, process: usize, input: Input) -> Vec<Output> {
         let Process { node, mono_ms, call } = &mut self.processes[process];
         let (from, outputs) = (node.id, node.step(input, Now { unix_ms: 1_700_000_000_000, mono_ms: *mono_ms }));
+        // The model has the worst case, in which an older release leads next. `pauses.rs` simulates the handover.
+        node.end_handover();
         for output in &outputs {
             match output {
                 Output::Send(to, message)

@@ -6,7 +6,7 @@ mod trace;
 
 use super::event::Event;
 use super::through_bytes;
-use crate::call::{Limit, Operation};
+use crate::call::{Limit, Operation, Reply};
 use crate::node::quotas::remove_quotas;
 use crate::node::{Body, CallId, Input, Message, Mode, Node, NodeId, Now, Output};
 use crate::random::Random;
@@ -21,7 +21,7 @@ pub(super) struct Process {
     pub(super) is_alive: bool,
     pub(super) is_paused: bool,
     /// How far its clock is ahead.
-    clock_ahead_ms: u64,
+    pub(super) clock_ahead_ms: u64,
     /// What came while it was paused.
     inbox: VecDeque<Input>,
     /// The links that it uses, by the other process.
@@ -59,12 +59,14 @@ pub(super) struct Network {
     contents: HashMap<u64, Event>,
     number: u64,
     calls: HashMap<CallId, (usize, u8)>,
+    /// The call that the test waits for, and its reply.
+    awaited: (CallId, Option<Reply>),
 }
 
 fn is_new(body: &Body) -> bool {
     match body {
         Body::ShortHello { .. } | Body::ShortYes { .. } | Body::Fetch { .. } | Body::Backup { .. } => true,
-        Body::Clock { .. } | Body::Clamp { .. } => true,
+        Body::Clock { .. } | Body::Clamp { .. } | Body::Resets(_) | Body::Stored => true,
         Body::Ask { call, .. } => matches!(call.operation, Operation::Quota { .. }),
         _ => remove_quotas(&mut body.clone()),
     }
@@ -98,6 +100,7 @@ impl Network {
             contents: HashMap::new(),
             number: 0,
             calls: HashMap::new(),
+            awaited: (0, None),
         };
         network.schedule(0, Event::Supervise);
         network
@@ -150,7 +153,7 @@ impl Network {
         (0..self.processes.len()).filter(|&process| self.processes[process].is_alive).collect()
     }
 
-    fn runs(&self, process: usize) -> bool {
+    pub(super) fn runs(&self, process: usize) -> bool {
         self.processes[process].is_alive && !self.processes[process].is_paused
     }
 
@@ -260,6 +263,7 @@ impl Network {
                     self.input(process, Input::KnowsQuotas(id));
                     self.input(process, Input::KnowsCalendars(id));
                     self.input(process, Input::KnowsClocks(id));
+                    self.input(process, Input::KnowsHandover(id));
                 }
                 self.input(process, Input::Opened(id));
             }

@@ -34,9 +34,16 @@ fn tell(group: &mut Group, process: usize, input: fn(crate::node::NodeId) -> Inp
 
 pub(super) fn connect(group: &mut Group, process: usize) {
     group.apart.retain(|apart| *apart != process);
-    [Input::KnowsSlices, Input::KnowsQuotas, Input::KnowsCalendars, Input::KnowsClocks, Input::Opened]
-        .into_iter()
-        .for_each(|input| tell(group, process, input));
+    [
+        Input::KnowsSlices,
+        Input::KnowsQuotas,
+        Input::KnowsCalendars,
+        Input::KnowsClocks,
+        Input::KnowsHandover,
+        Input::Opened,
+    ]
+    .into_iter()
+    .for_each(|input| tell(group, process, input));
     group.step(process, Input::Searched);
     later(group, 500);
 }

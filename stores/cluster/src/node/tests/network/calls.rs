@@ -41,7 +41,24 @@ impl Network {
         self.run_until(self.now_ms + 300);
     }
 
+    /// Lets a process call, and runs until it has the reply.
+    pub(crate) fn await_reply(&mut self, process: usize, limit: usize, operation: Operation) -> Reply {
+        self.trace(format_args!("process {process} awaits {operation:?} of limit {limit}"));
+        self.number += 1;
+        self.awaited = (self.number, None);
+        let call = ClusterCall { limit: self.limits[limit].clone(), now_ms: None, operation };
+        self.input(process, Input::Call(self.number, call, u64::MAX));
+        let end_ms = self.now_ms + 10_000;
+        while self.awaited.1.is_none() && self.now_ms < end_ms {
+            self.run_until(self.now_ms + 1);
+        }
+        self.awaited.1.take().expect("the call gets a reply")
+    }
+
     pub(super) fn reply(&mut self, id: CallId, reply: &Reply) {
+        if self.awaited.0 == id {
+            self.awaited.1 = Some(reply.clone());
+        }
         let call = self.calls.remove(&id);
         if let (Some(call), Reply::Decision(decision)) = (call, reply)
             && decision.is_allowed()

@@ -1,0 +1,75 @@
+//! Which books of other processes outlast a session.
+//!
+//! A leader has the only copy of the books of members that have exited. So after a pause, or when it yields to an older
+//! leader, it keeps them until it leads again or the next leader has confirmed them. They always move in slices: a
+//! Fetch arrives after the resets that the former leader has missed, while a greeting would be sent before them.
+
+use super::message::{Body, NodeId, Session};
+use super::peers::Peer;
+use super::{Mode, Node};
+use std::collections::BTreeSet;
+
+/// Why a process that no longer leads still holds books.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Handover {
+    AfterPause,
+    AfterMerge,
+}
+
+impl Node {
+    /// Looks for a leader, and keeps the books that only this process may have.
+    pub(super) fn step_down(&mut self, reason: Handover) {
+        if self.mode == Mode::Leading {
+            self.handover = Some(reason);
+        }
+        self.enter_waiting();
+    }
+
+    /// Tells the followers that the session has ended, and drops the books that need no handover. Returns their owners.
+    pub(super) fn forget_others(&mut self) -> BTreeSet<NodeId> {
+        for (follower, session) in self.peers.followers() {
+            self.send(follower, session, Body::End);
+        }
+        // A follower that stays brings its own book to the next leader.
+        let keeps = |peer: &Peer| self.is_leaving || (self.handover.is_some() && (!peer.has_joined || peer.is_leaving));
+        let kept = self.peers.start_session(keeps);
+        self.books.retain(|owner| self.is_leaving || owner == self.id || kept.contains(&owner))
+    }
+
+    pub(super) fn follow(&mut self, leader: NodeId, session: Session) {
+        self.mode = Mode::Following(leader, session);
+        // An older release does not tell which keys it has reset.
+        let is_refused = !self.peers.get(leader).knows_handover && self.handover.take().is_some();
+        let forgotten = self.forget_others();
+        if is_refused && forgotten.into_iter().any(|owner| self.peers.is_gone(owner, self.now.mono_ms)) {
+            log::warn!(
+                "ratelimit cluster {}: this process was paused or found an older leader, and dropped the counters of \
+                 members that have exited; their permits can be granted again",
+                self.cluster
+            );
+        }
+    }
+
+    /// Returns whose books this process hands over, with their sessions. A partial book counts as older than a complete
+    /// one.
+    pub(super) fn passed_on(&self) -> impl Iterator<Item = (NodeId, Session)> {
+        let stored = self.peers.iter().map(|(id, peer)| (id, peer.session - Session::from(peer.is_partial)));
+        stored.filter(|(_, session)| (self.is_leaving || self.handover.is_some()) && *session > 0)
+    }
+
+    /// Tells a process that all its slices have arrived. A leaving one may then exit.
+    pub(super) fn confirm_books(&mut self, to: NodeId) {
+        let Peer { session, is_leaving, knows_handover, .. } = *self.peers.get(to);
+        if is_leaving {
+            self.send(to, session, Body::Welcome);
+        } else if knows_handover {
+            self.send(to, session, Body::Stored);
+        }
+    }
+
+    pub(super) fn end_handover(&mut self) {
+        if self.handover.take().is_some() {
+            self.forget_others();
+        }
+    }
+}

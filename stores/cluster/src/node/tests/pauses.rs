@@ -1,0 +1,150 @@
+//! Once a paused leader is back, each key counts exactly the permits that were granted since its last reset.
+
+use super::network::Network;
+use super::rules::{key, limit};
+use super::search::search;
+use crate::call::{Operation, Reply};
+
+const LIMIT: u32 = 900;
+const LIMITS: [&str; 3] = ["900/month", "sliding 900/hour", "bucket 900 + 1/day"];
+/// The network's own callers use other keys.
+const KEYS: [&str; 2] = ["ada", "bob"];
+
+struct Scenario {
+    network: Network,
+    used: [[u32; KEYS.len()]; LIMITS.len()],
+}
+
+impl Scenario {
+    fn wait(&mut self, least_ms: u64, spread_ms: u64) {
+        let wait_ms = least_ms + self.network.random.below(spread_ms + 1);
+        self.network.run_until(self.network.now_ms + wait_ms);
+    }
+
+    fn any_member(&mut self) -> Option<usize> {
+        let mut members = self.network.alive();
+        members.retain(|at| self.network.runs(*at) && !self.network.processes[*at].node.is_leaving);
+        (!members.is_empty()).then(|| *self.network.random.pick(&members))
+    }
+
+    fn call(&mut self, count: u64) {
+        for _ in 0..count {
+            let Some(process) = self.any_member() else { return };
+            let (limit, name) = (*self.network.random.pick(&[0, 1, 2]), *self.network.random.pick(&[0, 1]));
+            let (used, key) = (&mut self.used[limit], key(KEYS[name]));
+            let operation = match self.network.random.below(16) {
+                0 => {
+                    used.fill(0);
+                    Operation::Clear
+                }
+                1..4 => {
+                    used[name] = 0;
+                    Operation::Reset { key }
+                }
+                _ => {
+                    used[name] += 1;
+                    Operation::Take { key, cost: 1 }
+                }
+            };
+            self.network.await_reply(process, limit, operation);
+        }
+        // A reset misses a follower whose session ends before the message arrives.
+        self.wait(100, 0);
+    }
+
+    fn replace_member(&mut self) {
+        let Some(process) = self.any_member() else { return };
+        self.network.start();
+        self.wait(200, 0);
+        self.network.leave(process);
+        self.settle();
+    }
+
+    /// Runs until all running processes have joined one leader, which has all their books.
+    fn settle(&mut self) {
+        for _ in 0..200 {
+            self.wait(70, 0);
+            let running = self.network.processes.iter().filter(|process| process.is_alive && !process.is_paused);
+            let nodes: Vec<_> = running.map(|process| &process.node).collect();
+            let Some(leader) = nodes.iter().find(|node| node.decides_at_once()) else { continue };
+            if nodes.iter().all(|node| {
+                let has_joined = node.id == leader.id || leader.peers.session_of(node.id) == Some(node.session);
+                has_joined && node.leader() == Some(leader.id) && !node.is_leaving && node.handover.is_none()
+            }) {
+                return;
+            }
+        }
+        panic!("the cluster does not settle");
+    }
+
+    fn pause_leader(&mut self) {
+        let leader = self.network.alive().into_iter().find(|at| self.network.is_needed(*at)).unwrap();
+        self.network.pause(leader);
+        // The others may not notice, or be in the middle of an election.
+        self.wait(500, 700);
+        if self.any_member().is_some() && self.network.random.one_in(2) {
+            self.settle();
+            self.call(6);
+            for _ in 0..self.network.random.below(3) {
+                self.replace_member();
+            }
+        }
+        self.network.resume(leader);
+        self.wait(0, 60);
+        self.disturb_handover(leader);
+        self.settle();
+    }
+
+    fn disturb_handover(&mut self, former_leader: usize) {
+        let other = self.any_member().unwrap();
+        match self.network.random.below(6) {
+            0 => self.network.disconnect(former_leader, other),
+            1 => {
+                self.network.pause(other);
+                self.wait(500, 700);
+                self.network.resume(other);
+            }
+            2 => {
+                self.network.start();
+                self.wait(5, 0);
+                self.network.leave(other);
+            }
+            3 => self.network.processes[other].clock_ahead_ms += 1_000,
+            _ => {}
+        }
+    }
+
+    fn check(&mut self) {
+        for (limit, used) in self.used.into_iter().enumerate() {
+            for (name, used) in KEYS.into_iter().zip(used) {
+                let process = self.any_member().unwrap();
+                let usage = Operation::Usage { key: key(name), limits: Vec::new(), policy: 0 };
+                let Reply::Decision(usage) = self.network.await_reply(process, limit, usage) else {
+                    panic!("no usage")
+                };
+                assert_eq!(LIMIT - usage.remaining, used, "the usage of {name} in limit {limit}");
+            }
+        }
+    }
+}
+
+fn simulate(seed: u64) {
+    let mut network = Network::new(seed, LIMITS.map(limit).into());
+    (network.is_mixed, network.slice_bytes) = (false, if seed % 2 == 1 { 1 } else { usize::MAX });
+    for _ in 0..=network.random.below(4) {
+        network.start();
+    }
+    let mut scenario = Scenario { network, used: Default::default() };
+    scenario.settle();
+    for _ in 0..3 {
+        scenario.call(12);
+        scenario.replace_member();
+        scenario.pause_leader();
+        scenario.check();
+    }
+}
+
+#[test]
+fn simulation_of_paused_leaders_loses_no_permit_and_revives_no_reset() {
+    search(36, simulate);
+}
