@@ -111,7 +111,7 @@ impl Row {
 impl Books {
     /// Applies the leader's clamp to a follower's share.
     pub(crate) fn clamp(&mut self, owner: NodeId, limit: &Limit, key: StoredKey, clamp: Clamp) {
-        if let Some(table) = self.tables.get_mut(limit).filter(|table| table.rows.contains_key(&key)) {
+        if let Some(table) = self.tables.get_mut(limit).filter(|table| table.rows.get(&key).is_some()) {
             table.edit(owner, key, |share, rules| share.clamp(rules, clamp));
         }
     }

@@ -6,6 +6,7 @@
 mod backup;
 mod clamp;
 mod row;
+mod rows;
 mod rule;
 mod share;
 mod slice;

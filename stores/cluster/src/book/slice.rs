@@ -26,7 +26,7 @@ impl Cursor {
 impl Books {
     /// Returns whether the encoded books exceed `bytes`.
     pub(crate) fn exceed(&self, bytes: usize) -> bool {
-        let mut rows = self.tables.values().flat_map(|table| &table.rows);
+        let mut rows = self.tables.values().flat_map(|table| table.rows.iter());
         rows.try_fold(bytes, |left, (key, row)| left.checked_sub(size(key, row))).is_none()
     }
 
@@ -70,7 +70,7 @@ impl Books {
         tables.flat_map(move |(index, (limit, table))| {
             let tables = count(index);
             let rows = if tables == at.tables { table.len().min(at.rows as usize) } else { table.len() };
-            let rows = table.rows[..rows].iter().enumerate().rev();
+            let rows = (0..rows).rev().map(|index| (index, table.rows.at(index)));
             rows.map(move |(index, (key, row))| (Cursor { tables, rows: count(index) }, limit, key, row))
         })
     }

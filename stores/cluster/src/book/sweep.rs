@@ -96,7 +96,7 @@ impl Table {
         let end = self.sweeps.rows_left.min(self.rows.len());
         self.sweeps.rows_left = end.saturating_sub(most);
         for index in (self.sweeps.rows_left..end).rev() {
-            let row = &mut self.rows[index];
+            let row = self.rows.at_mut(index);
             let ends_at_ms = row.ends_at_ms(&self.policies);
             let mut evicts = |now_ms| self.policies.records.evicts(row.record(&self.policies), now_ms);
             if ends_at_ms > self.sweeps.began_ms && !self.sweeps.evicts_at_ms.is_some_and(&mut evicts) {
@@ -104,7 +104,7 @@ impl Table {
                 let room_ms = if !self.has_own_time && evicts(self.sweeps.began_ms) { 0 } else { ends_at_ms };
                 self.sweeps.full_until_ms = self.sweeps.full_until_ms.min(room_ms);
                 self.owners.extend(row.shares.iter().map(|(id, _)| *id));
-            } else if let Some((key, row)) = self.rows.swap_remove_index(index) {
+            } else if let Some((key, row)) = self.rows.remove_at(index) {
                 row.shares.iter().for_each(|(id, _)| self.sweeps.removed.entry(*id).or_default().push(key.clone()));
             }
         }

@@ -1,13 +1,14 @@
 //! The keys of one limiter, capped at `max_identities`.
 
+use super::backup::has_debt;
 use super::row::{Policies, Request, Row};
+use super::rows::Rows;
 use super::rule::Rule;
 use super::share::{Change, Share};
 use super::sweep::Sweeps;
 use super::{Done, SizeBudget};
 use crate::call::{Action, Limit, StoredKey};
 use crate::node::{NodeId, Outcome, WireDecision};
-use indexmap::IndexMap;
 use ratelimit_core::records::WrongClock;
 use ratelimit_core::{Decision, Error, Kind, Policy, Records};
 use std::borrow::Cow;
@@ -18,7 +19,9 @@ use std::collections::BTreeSet;
 pub(crate) struct Table {
     pub(super) policies: Policies,
     max_identities: u64,
-    pub(super) rows: IndexMap<StoredKey, Row>,
+    pub(super) rows: Rows,
+    /// Whether any backup may have held debt. If not, a new leader need not visit every row.
+    pub(super) had_debt: bool,
     /// The processes that had a share of a row when the last sweep visited it, or since then.
     pub(super) owners: BTreeSet<NodeId>,
     /// See `Books::is_partial`.
@@ -39,7 +42,8 @@ impl Table {
         Ok(Table {
             policies: Policies { records, rules },
             max_identities,
-            rows: IndexMap::new(),
+            rows: Rows::new(),
+            had_debt: false,
             owners: BTreeSet::new(),
             is_partial: false,
             sweeps: Sweeps::default(),
@@ -59,7 +63,7 @@ impl Table {
             return Ok(Row::default().decide(&self.policies, request, 0)?.answer.into());
         }
         self.sweep_if_due(request.now_ms);
-        if !self.rows.contains_key(key) && self.is_full() && !self.make_room(request.now_ms, request.caller_ms) {
+        if self.is_full() && self.rows.get(key).is_none() && !self.make_room(request.now_ms, request.caller_ms) {
             return Ok(Outcome::Decision(WireDecision(self.saturated(request, cost))).into());
         }
         self.owners.insert(request.owner);
@@ -69,7 +73,7 @@ impl Table {
             self.sweeps.full_until_ms = 0;
         }
         if !new.shares.is_empty() {
-            self.rows.insert(key.clone(), new);
+            *self.rows.get_or_insert(key.clone()) = new;
         }
         Ok(done)
     }
@@ -111,7 +115,7 @@ impl Table {
     /// Changes the share of a process.
     pub(crate) fn edit(&mut self, owner: NodeId, key: StoredKey, edit: impl FnOnce(&mut Share, &[Rule])) {
         self.owners.insert(owner);
-        let row = self.rows.entry(key).or_default();
+        let row = self.rows.get_or_insert(key);
         edit(row.share(owner, &self.policies), &self.policies.rules);
         row.forget_sum();
     }
@@ -129,12 +133,12 @@ impl Table {
     /// Forgets a key; returns whether it was stored.
     pub(crate) fn reset(&mut self, key: &StoredKey) -> bool {
         self.sweeps.full_until_ms = 0;
-        self.rows.swap_remove(key).is_some()
+        self.rows.position(key).and_then(|at| self.rows.remove_at(at)).is_some()
     }
 
     /// Forgets all keys and the times of sweeps.
     pub(crate) fn clear(&mut self) {
-        self.rows.clear();
+        self.rows = Rows::new();
         self.sweeps = Sweeps::default();
     }
 
@@ -156,7 +160,8 @@ impl Table {
     pub(crate) fn load(&mut self, owner: NodeId, shares: &[(StoredKey, Share)]) {
         self.owners.insert(owner);
         for (key, share) in shares.iter().filter(|(_, share)| share.fits(&self.policies.rules)) {
-            let row = self.rows.entry(key.clone()).or_default();
+            let row = self.rows.get_or_insert(key.clone());
+            self.had_debt |= has_debt(share.backup());
             *row.share(owner, &self.policies) = share.clone();
             row.forget_sum();
             // Otherwise the next sweep would add up all rows in one step.
@@ -185,7 +190,7 @@ impl Table {
         self.sweeps.full_until_ms = 0;
         self.owners.retain(|id| keep(*id));
         self.sweeps.owners_left.retain(|id| keep(*id));
-        self.rows.retain(|_, row| {
+        self.rows.retain(|row| {
             let before = row.shares.len();
             forgotten.extend(row.shares.extract_if(.., |(id, _)| !keep(*id)).map(|(id, _)| id));
             if row.shares.len() != before {
