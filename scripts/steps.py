@@ -356,7 +356,9 @@ CHECK = {
     # Nothing is linked, so the variable spares the build of libFuzzer's C++.
     "check-fuzz": Step(
         """export CUSTOM_LIBFUZZER_PATH=unused/libfuzzer.a
-        for crate in core bindings/c; do cargo check --locked --manifest-path $crate/fuzz/Cargo.toml; done""",
+        for crate in core bindings/c stores/cluster; do
+            cargo check --locked --manifest-path $crate/fuzz/Cargo.toml
+        done""",
         needs="cargo cc",
     ),
     "check-platforms": Step(f"{OTHER_SYSTEMS} types", needs="cargo cc clippy desktop-targets"),

@@ -26,10 +26,10 @@ mutants-driver: ## The same for failure handling, judged by the simulation. Hour
 	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants_driver.toml --output $(TARGET) --timeout 180 \
 		--sharding round-robin $(addprefix --cargo-arg=--test=,api simulation) $(or $(ARGS),--shard 0/1) || [ $$? = 3 ]
 
-fuzz: ## Test core and the C functions with random input, SECONDS_EACH (60) seconds for each target
+fuzz: ## Test core, the C functions and the cluster's frames with random input, SECONDS_EACH (60) seconds for each target
 	rustup toolchain install nightly --profile minimal --no-self-update
 	@$(CARGO) fuzz --version 2>/dev/null | grep -q ' $(FUZZ)$$' || $(CARGO) install --locked cargo-fuzz@$(FUZZ)
-	for crate in core bindings/c; do \
+	for crate in core bindings/c stores/cluster; do \
 		(cd $$crate && for target in $$($(CARGO) fuzz list); do \
 			$(CARGO) +nightly fuzz run $$target -- -max_total_time=$(SECONDS_EACH) || exit 1; \
 		done) || exit 1; \
