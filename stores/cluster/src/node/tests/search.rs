@@ -1,4 +1,4 @@
-//! Runs a simulation for many seeds. `SIMULATIONS` is their number, or `seed=` and one seed to trace.
+//! Runs a simulation for many seeds. `SIMULATIONS` is their number, a range, or `seed=` and one seed to trace.
 
 use std::panic::{RefUnwindSafe, catch_unwind};
 
@@ -11,11 +11,10 @@ pub(super) fn search(usual: u32, simulate: impl Fn(u64) + RefUnwindSafe) {
     if let Some(seed) = traced_seed() {
         return simulate(seed);
     }
-    let count = match std::env::var("SIMULATIONS") {
-        Ok(count) => count.parse().expect("SIMULATIONS is a number, or seed= and a number"),
-        Err(_) => ratelimit_testkit::sample(usual).into(),
-    };
-    let failed = (0..count).filter(|seed| catch_unwind(|| simulate(*seed)).is_err());
+    let asked = std::env::var("SIMULATIONS").unwrap_or_else(|_| ratelimit_testkit::sample(usual).to_string());
+    let (first, end) = asked.split_once("..").unwrap_or(("0", &asked));
+    let [first, end] = [first, end].map(|seed| seed.parse().expect("SIMULATIONS is like 500, 500..900 or seed=7"));
+    let failed = (first..end).filter(|seed| catch_unwind(|| simulate(*seed)).is_err());
     let failed: Vec<u64> = failed.inspect(|seed| println!("that was seed {seed}")).collect();
-    assert!(failed.is_empty(), "of {count} seeds these failed: {failed:?}; SIMULATIONS=seed=N traces one");
+    assert!(failed.is_empty(), "of the seeds {first}..{end} these failed: {failed:?}; SIMULATIONS=seed=N traces one");
 }
