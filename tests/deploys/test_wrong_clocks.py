@@ -1,5 +1,7 @@
 """The incidents that a wrong clock causes, with default options: what is kept, who waits, and what the log says."""
 
+import signal
+
 from processes import Processes, seconds, until
 
 NOW, DAY, YEAR = seconds("2027-02-10 12:00:00"), 86_400, 365 * 86_400
@@ -107,6 +109,22 @@ class InCluster(Processes):
         self.follower.clock.set(NOW + 61)
         self.leader.process.kill()
         self.assertEqual(self.follower("api.ready(60), api.remaining('ada'), api.allow('ada', 5)"), [None, 5, True])
+
+    def test_a_clock_step_and_a_pause_keep_the_usage_of_a_member_that_left(self):
+        address = self.leader("store.address")
+        leaver = self.worker(self.clock(NOW))
+        leaver(f"(store := ratelimit.Cluster.join([{address!r}], listen='127.0.0.1:0')), {API}.ready(60)")
+        self.assertTrue(leaver("api.charge('ada', 40), api.charge('bob', 40), store.leave(timeout=60)")[-1])
+        leaver.stop()
+        used = "api.ready(60) or [api.usage(key)[1].used for key in ('ada', 'bob')]"
+        self.leader.clock.set(NOW + 1)
+        self.assertEqual(self.follower(used), [40, 40])
+        self.leader.process.send_signal(signal.SIGSTOP)
+        until(lambda: self.follower("store.status().is_leader"))
+        self.follower("api.reset('bob'), api.check('bob'), api.check('ada')")
+        self.leader.process.send_signal(signal.SIGCONT)
+        until(lambda: not self.follower("api.peek('ada').degraded"))
+        until(lambda: self.follower(used) == [41, 1])
 
     def test_a_leader_in_last_month_keeps_this_month(self):
         self.follower("api.charge('ada', 100)")
