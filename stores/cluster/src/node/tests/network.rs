@@ -255,8 +255,12 @@ impl Network {
             }
             Event::Input(process, input) => self.input(process, input),
             Event::Opened(process, other, link) => {
-                self.processes[process].links.insert(other, link);
                 let id = self.processes[other].node.id;
+                // As in `Routes`, a new connection first closes the one that it replaces.
+                if self.processes[process].links.remove(&other).is_some() {
+                    self.input(process, Input::Closed(id));
+                }
+                self.processes[process].links.insert(other, link);
                 self.input(process, Input::Up(id));
                 if self.are_new(process, other) {
                     self.input(process, Input::KnowsSlices(id));
