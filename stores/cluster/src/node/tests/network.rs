@@ -59,6 +59,10 @@ pub(super) struct Network {
     contents: HashMap<u64, Event>,
     number: u64,
     calls: HashMap<CallId, (usize, u8)>,
+    /// The limit and key of every call, also after its deadline.
+    places: BTreeMap<CallId, (usize, u8)>,
+    /// Grants to a process that have neither reached a caller nor come back in an Undo.
+    open_grants: Vec<(usize, CallId)>,
     /// The call that the test waits for, and its reply.
     awaited: (CallId, Option<Reply>),
 }
@@ -100,6 +104,8 @@ impl Network {
             contents: HashMap::new(),
             number: 0,
             calls: HashMap::new(),
+            places: BTreeMap::new(),
+            open_grants: Vec::new(),
             awaited: (0, None),
         };
         network.schedule(0, Event::Supervise);
@@ -314,6 +320,9 @@ impl Network {
         }
         if let Some(message) = self.under_way.get_mut(&(from, to, link)).and_then(VecDeque::pop_front) {
             let id = self.processes[from].node.id;
+            if let Body::Undo { limit, key, .. } = &message.body {
+                self.undo_grant(from, limit, key);
+            }
             self.input(to, Input::Received(id, message));
         }
     }
@@ -349,6 +358,11 @@ impl Network {
 
     fn send(&mut self, from: usize, to: NodeId, message: &Message) {
         let to = self.processes.iter().position(|process| process.node.id == to).expect("the process was started");
+        if let Body::Grant { ask, .. } = message.body
+            && self.places.contains_key(&ask)
+        {
+            self.open_grants.push((to, ask));
+        }
         let Some(&link) = self.processes[from].links.get(&to) else { return };
         assert!(self.are_new(from, to) || !is_new(&message.body), "an unknown message ends the connection");
         let slow_ms = if self.random.one_in(50) { 60 } else { 4 };

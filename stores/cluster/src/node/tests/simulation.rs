@@ -88,7 +88,8 @@ fn simulate(seed: u64, faults: Faults) {
             assert!(network.is_mixed || is_new_alone, "{permits} permits in a block or in debt, limit {limit}");
             continue;
         }
-        assert!(most > LIMIT || permits == LIMIT, "only {permits} permits for key {key} of limit {limit}");
+        let spent = permits + network.stranded((limit, key));
+        assert!(most > LIMIT || spent >= LIMIT, "only {permits} permits for key {key} of limit {limit}");
     }
     assert_eq!(network.unanswered, 0, "calls without an answer after all faults");
 }

@@ -1,8 +1,12 @@
 //! The callers of the simulated processes.
 
 use super::{DEADLINE_MS, Event, Network};
-use crate::call::{Action, ClusterCall, Operation, Reply, StoredKey};
-use crate::node::{CallId, Input};
+use crate::call::{Action, ClusterCall, Limit, Operation, Reply, StoredKey};
+use crate::node::{CallId, Input, Mode};
+
+fn stored(key: u8) -> StoredKey {
+    StoredKey::new(ratelimit_core::KeyRef::plain(&[key]))
+}
 
 impl Network {
     pub(super) fn call(&mut self, process: usize) {
@@ -15,6 +19,7 @@ impl Network {
             self.number += 1;
             let id = self.number;
             self.calls.insert(id, (at, key));
+            self.places.insert(id, (at, key));
             // Without faults every call has to be answered, even if messages are slow.
             let deadline_ms = if self.now_ms < self.quiet_from_ms { DEADLINE_MS } else { 20 * DEADLINE_MS };
             self.schedule(deadline_ms, Event::Deadline(process, id));
@@ -27,7 +32,7 @@ impl Network {
     }
 
     fn ask(&mut self, process: usize, id: CallId, (at, key): (usize, u8), limits: &[u64], action: Action) {
-        let operation = Operation::new(StoredKey::new(ratelimit_core::KeyRef::plain(&[key])), limits, action);
+        let operation = Operation::new(stored(key), limits, action);
         let call = ClusterCall { limit: self.limits[at].clone(), now_ms: None, operation };
         self.input(process, Input::Call(id, call, u64::MAX));
     }
@@ -55,6 +60,19 @@ impl Network {
         self.awaited.1.take().expect("the call gets a reply")
     }
 
+    pub(super) fn undo_grant(&mut self, from: usize, limit: &Limit, key: &StoredKey) {
+        let is_same = |(at, number): (usize, u8)| self.limits[at] == *limit && stored(number) == *key;
+        if let Some(at) = self.open_grants.iter().position(|(to, ask)| *to == from && is_same(self.places[ask])) {
+            self.open_grants.remove(at);
+        }
+    }
+
+    /// Returns the permits that went down with a crashed process. The leader cannot know that no caller got them.
+    pub(crate) fn stranded(&self, place: (usize, u8)) -> u32 {
+        let has_crashed = |at: usize| !self.processes[at].is_alive && self.processes[at].node.mode != Mode::Left;
+        self.open_grants.iter().map(|(to, ask)| u32::from(has_crashed(*to) && self.places[ask] == place)).sum()
+    }
+
     pub(super) fn reply(&mut self, id: CallId, reply: &Reply) {
         if self.awaited.0 == id {
             self.awaited.1 = Some(reply.clone());
@@ -64,6 +82,7 @@ impl Network {
             && decision.is_allowed()
         {
             *self.received.entry(call).or_default() += 1;
+            self.open_grants.retain(|(_, ask)| *ask != id);
             self.trace(format_args!("permit for {call:?}, {} remain", decision.remaining));
         }
     }
