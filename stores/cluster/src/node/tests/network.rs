@@ -276,6 +276,10 @@ impl Network {
                     self.input(process, Input::KnowsHandover(id));
                 }
                 self.input(process, Input::Opened(id));
+                // If the link has ended already, its Closed may have come first and been ignored.
+                if self.links.get(&pair(process, other)) != Some(&link) {
+                    self.schedule(1, Event::Closed(process, other, link));
+                }
             }
             Event::Closed(process, other, link) => {
                 if self.processes[process].links.get(&other) == Some(&link) {
