@@ -159,7 +159,8 @@ class InCluster(Steps, Processes):
         actual, [now] = super().call(caller, expression)
         sweeps_ms = [0, *(ms for ms in self.times_ms if ms > now.store_ms)]
         # The leader extrapolates a follower's last report, but here that clock stands still.
-        callers_ms = [now.caller_ms, now.caller_ms + 2_000]
+        # A follower reports again only when that estimate is a second off.
+        callers_ms = [now.caller_ms - 1_000, now.caller_ms, now.caller_ms + 2_000]
         return actual, [wrong_clock.Clocks(now.store_ms, caller_ms, ms) for caller_ms in callers_ms for ms in sweeps_ms]
 
 
