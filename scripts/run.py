@@ -134,8 +134,7 @@ class Run:
             while waiting or running:
                 for name in list(waiting):
                     step = self.known[name]
-                    jobs = 1 if any(self.known[each].runs_alone for each in (name, *running)) else self.jobs
-                    if len(running) < jobs and all(each in self.results for each in step.after.split()):
+                    if len(running) < self.jobs and all(each in self.results for each in step.after.split()):
                         waiting.remove(name)
                         if reason := self.obstacle(step):
                             self.record(name, Result("not run", reason))

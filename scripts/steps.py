@@ -29,7 +29,6 @@ class Step:
     """The tools without which the step does less."""
     linux_only: bool = False
     is_build: bool = False
-    runs_alone: bool = False
     limit_s: int = 4 * TEST_LIMIT_S
 
     @property
@@ -259,8 +258,6 @@ REST = {
         "build-wheel",
         "redis-server postgresql faketime",
         linux_only=True,
-        # Each clock step also advances a cluster's timeouts, so a leader that waits for a CPU can be replaced.
-        runs_alone=True,
     ),
     "test-cluster-model": Step('"$RATELIMIT_BUILT/cluster-model" all', "build-examples"),
     "test-wasi": Step(

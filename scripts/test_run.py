@@ -39,13 +39,6 @@ class Runner(unittest.TestCase):
             result = run(a=Step(f"{line}\necho on")).results["a"]
             self.assertEqual((result.state, result.output), ("FAILED", "on\n"), line)
 
-    def test_no_other_step_overlaps_one_that_runs_alone(self) -> None:
-        with tempfile.TemporaryDirectory() as directory:
-            script = f"mkdir {directory}/busy; sleep 0.2; rmdir {directory}/busy"
-            for is_first in (True, False):
-                done = run(a=Step(script, runs_alone=is_first), b=Step(script, runs_alone=not is_first))
-                self.assertEqual([result.state for result in done.results.values()], ["ok", "ok"])
-
     def test_a_step_without_an_end_is_ended(self) -> None:
         self.assertIn("no end after 0 s", run(a=Step("sleep 600", limit_s=0)).results["a"].reason)
 
