@@ -260,6 +260,8 @@ impl Network {
                 }
             }
             Event::Input(process, input) => self.input(process, input),
+            // A link that has ended must not replace its successor.
+            Event::Opened(process, other, link) if self.processes[process].links.get(&other) > Some(&link) => {}
             Event::Opened(process, other, link) => {
                 let id = self.processes[other].node.id;
                 // As in `Routes`, a new connection first closes the one that it replaces.
