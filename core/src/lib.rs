@@ -35,6 +35,8 @@ extern crate alloc;
 mod algorithm;
 mod all;
 mod clock;
+#[doc(hidden)]
+pub mod concurrency;
 mod config;
 mod decimal;
 mod decision;

@@ -217,10 +217,12 @@ pub(crate) trait Sleepers: Shared {
     fn wake_until(&self, now_ms: u64);
 
     /// Returns whether any waiter needs room in a full table.
-    fn want_room(&self) -> bool;
+    fn want_room(&self) -> bool {
+        false
+    }
 
     /// Wakes the first waiter that needs room.
-    fn wake_for_room(&self);
+    fn wake_for_room(&self) {}
 }
 
 #[cfg(not(feature = "std"))]

@@ -27,7 +27,7 @@ import waiting_schema
 import world_stream
 from case import Disagreement
 from cases import SAVED_THEMES, STRING_THEMES, THEMES, WAITING_THEMES
-from over_http.cases import CALENDAR_THEMES, PAUSE_THEMES
+from over_http.cases import CALENDAR_THEMES, CONCURRENCY_THEMES, PAUSE_THEMES
 from over_http.cases import THEMES as HTTP_THEMES
 from quotas.calendar_traffic import random_calendars
 from quotas.cases import THEMES as QUOTA_THEMES
@@ -55,14 +55,15 @@ def outputs():
     quota = [VectorFile(number, theme, "quota-") for number, theme in enumerate(QUOTA_THEMES, 1)]
     strings = [VectorFile(number, theme, "string-") for number, theme in enumerate(STRING_THEMES, 1)]
     calendar_http = [VectorFile(number, theme, "calendar-http-") for number, theme in enumerate(CALENDAR_THEMES, 1)]
-    every = files + saved + waiting + quota + over_http + pauses + strings + calendar_http
+    places = [VectorFile(number, theme, "concurrency-http-") for number, theme in enumerate(CONCURRENCY_THEMES, 1)]
+    every = files + saved + waiting + quota + over_http + pauses + strings + calendar_http + places
     short = coverage.shortfalls(every)
     forms = {
         "schema.json": (schema.schema(), files + saved),
         "waiting-schema.json": (waiting_schema.waiting_schema(), waiting),
         "quota-schema.json": (quotas.schema.quota_schema(), quota),
         "string-schema.json": (string_case.string_schema(), strings),
-        "http-schema.json": (http_schema.http_schema(), over_http + pauses + calendar_http),
+        "http-schema.json": (http_schema.http_schema(), over_http + pauses + calendar_http + places),
     }
     for form, its_files in forms.values():
         for file in its_files:
@@ -71,7 +72,7 @@ def outputs():
     if short:
         sys.exit("the vectors fall short:\n  " + "\n  ".join(short))
     texts = {VECTORS / file.file: file.text() for file in every}
-    index = coverage.index(files, saved, waiting, quota, over_http, pauses, strings, calendar_http)
+    index = coverage.index(files, saved, waiting, quota, over_http, pauses, strings, calendar_http, places)
     texts[VECTORS / "index.json"] = json.dumps(index, indent=1) + "\n"
     texts.update({VECTORS / name: json.dumps(form, indent=1) + "\n" for name, (form, _) in forms.items()})
     texts[TESTS / "vectors.inc"] = c_include.include(files)

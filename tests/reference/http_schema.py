@@ -28,7 +28,8 @@ def client_options():
 def limit():
     options = {"names": {"type": "array", "items": TEXT}, "fields": TEXT, "saturated_status": COUNT}
     string = {**TEXT, "description": "A policy string, only in the files that index.json lists as calendar_http_files."}
-    return record({"policies": {"oneOf": [POLICIES, string]}, "decision": or_null(ref("decision"))}, options)
+    places = {**COUNT, "description": "A concurrency limit, only in concurrency_http_files."}
+    return record({"policies": {"oneOf": [POLICIES, string, places]}, "decision": or_null(ref("decision"))}, options)
 
 
 def cases():

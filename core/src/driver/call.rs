@@ -31,7 +31,7 @@ impl<T> Step<T> {
 }
 
 /// A call in progress. `poll` returns the result, or else what to do. It is not called again after the result.
-pub(super) trait Work<T>: Movable {
+pub(crate) trait Work<T>: Movable {
     fn poll(&mut self, waker: &Waker) -> Result<T, Step<T>>;
 
     /// Returns whether it is a check that has been denied, and still works on its lockout.
@@ -62,7 +62,7 @@ impl<T: 'static> Call<T> {
         Call::running(task)
     }
 
-    pub(super) fn running(work: impl Work<T> + 'static) -> Call<T> {
+    pub(crate) fn running(work: impl Work<T> + 'static) -> Call<T> {
         Call(State::Running(Box::new(work)))
     }
 

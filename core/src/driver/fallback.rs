@@ -34,7 +34,12 @@ pub(super) fn reported(decision: Decision) -> Decision {
 }
 
 /// Returns who answers an operation that has failed: nobody (`Allow` fails open, `Deny` fails closed), or the fallback.
-fn choose<K>(operation: &Operation<K>, mode: Mode, failure: &Failure, on_store_error: OnFailure) -> OnFailure {
+pub(super) fn choose<K>(
+    operation: &Operation<K>,
+    mode: Mode,
+    failure: &Failure,
+    on_store_error: OnFailure,
+) -> OnFailure {
     let waits = matches!(mode, Mode::Waiting { .. });
     match (operation, on_store_error) {
         // A block holds and is resent under every option, so its caller is told so.

@@ -2,6 +2,7 @@
 
 use super::backend::{Backend, Transport};
 use super::deny_cache::DenyCache;
+use super::extension::Extension;
 use super::health::Health;
 use super::late_grants::LateGrants;
 use super::resend::Backoff;
@@ -19,6 +20,7 @@ use crate::queue::Queue;
 use crate::quota::{Limits, limits_of};
 use crate::records::Records;
 use crate::sync::{Lock, Once};
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -39,6 +41,7 @@ pub struct Limit {
     pub(super) shards: Vec<Arc<Health>>,
     pub(super) backoff: Lock<Backoff>,
     pub(super) warnings: Warnings,
+    pub(super) extension: Once<Box<dyn Extension>>,
     /// The local fallback. It is created at its first use.
     local: Once<Option<Limiter>>,
 }
@@ -65,6 +68,7 @@ impl Limit {
             backoff: Lock::default(),
             shards: (0..shards).map(|_| Arc::default()).collect(),
             warnings: Warnings::default(),
+            extension: Once::new(),
             local: Once::new(),
         }))
     }

@@ -17,6 +17,7 @@ mod deny_cache;
 mod direct;
 mod disabled;
 mod error;
+mod extension;
 mod fallback;
 mod function;
 mod health;
@@ -52,8 +53,10 @@ pub use crate::sync::Parker;
 pub use crate::sync::Shared;
 pub use all::{All, Decisions};
 pub use backend::{Backend, Broken, Capabilities, Sent, Task, Times, Transport};
+pub(crate) use call::Work;
 pub use call::{Call, Step};
 pub use error::{CallError, Failure};
+pub(crate) use extension::StoreCheck;
 pub use function::{FunctionStore, Incrementer};
 pub use health::Health;
 #[cfg(feature = "std")]

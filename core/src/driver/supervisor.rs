@@ -229,7 +229,7 @@ impl Supervisor {
 
     /// Adds a decision to the stats. `was_busy` is set for a degraded one.
     #[inline]
-    pub(super) fn count(&self, decision: &Decision, was_busy: Option<bool>) {
+    pub(crate) fn count(&self, decision: &Decision, was_busy: Option<bool>) {
         self.original().counts[decision.kind as usize].fetch_add(1, Ordering::Relaxed);
         if let Some(was_busy) = was_busy {
             self.original().counts[if was_busy { 4 } else { 5 }].fetch_add(1, Ordering::Relaxed);

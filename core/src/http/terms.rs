@@ -8,6 +8,7 @@ use crate::policy::{Period, Policy, PolicyData, Window};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::str::FromStr;
+use core::time::Duration;
 
 /// Which rate limit headers to send.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -107,6 +108,16 @@ impl Terms {
         let policies = policy_items(&shown, &quotas);
         let names_are_given = !options.names.is_empty();
         Ok(Terms { names, names_are_given, shown, quotas, policies, style: options.fields, saturated_status })
+    }
+
+    /// Validates the options for a concurrency limit. Its policy has the unit `concurrent-requests`, and no window.
+    ///
+    /// # Errors
+    /// If there is more than one name, or the name or the status is invalid, as for [`Terms::new`].
+    pub fn concurrency(limit: u32, options: &TermsOptions) -> Result<Terms, Error> {
+        let terms = Terms::new(&[Policy::sliding_window(1, Duration::from_secs(1))], options)?;
+        let quotas = Vec::from([[";q=", Decimal::of(limit.into()).as_str(), ";qu=\"concurrent-requests\""].concat()]);
+        Ok(Terms { policies: policy_items(&terms.shown, &quotas), quotas, ..terms })
     }
 }
 

@@ -11,6 +11,7 @@ mod calls;
 mod contention;
 mod history;
 mod invariants;
+mod leases;
 mod network;
 mod random;
 mod scenario;

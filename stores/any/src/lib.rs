@@ -36,7 +36,10 @@ extern crate alloc;
 mod address;
 #[cfg(target_os = "unknown")]
 mod bare;
+mod concurrency;
 mod handle;
+#[cfg(not(target_os = "unknown"))]
+mod lease;
 #[cfg(not(target_os = "unknown"))]
 mod methods;
 mod options;
@@ -60,6 +63,7 @@ use process as system;
 #[cfg(not(target_os = "unknown"))]
 #[doc(hidden)]
 pub use address::{HAS_FILE_STORE, StoreUrl};
+pub use concurrency::Concurrency;
 pub use handle::Handle;
 pub use options::Options;
 #[cfg(feature = "cluster")]
@@ -85,6 +89,7 @@ pub use system::{OnStoreError, OpenError};
 pub use views::MAX_CACHED_POLICY_BYTES;
 #[cfg(not(target_os = "unknown"))]
 pub use {
+    lease::{AcquireError, Lease},
     methods::{check_all, consume_all},
     pending::Pending,
     ratelimit_shared::{Increment, Store},

@@ -36,7 +36,10 @@ const OPTIONS: &[(&str, Setter)] = &[
     ("deadline_ms", Setter::Integer(MAX_MS, |settings, ms| settings.deadline_ms = ms)),
     (
         "on_store_error",
-        Setter::Text(|options, text| Ok(options.settings.on_failure = text.parse::<OnStoreError>()?.into())),
+        Setter::Text(|options, text| {
+            options.has_on_store_error = true;
+            Ok(options.settings.on_failure = text.parse::<OnStoreError>()?.into())
+        }),
     ),
     ("refusal_memory_ms", Setter::Integer(MAX_MS, |settings, ms| settings.refusal_memory_ms = ms)),
     (
@@ -62,15 +65,23 @@ const OPTIONS: &[(&str, Setter)] = &[
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Options {
-    name: String,
-    source: Option<Source>,
-    settings: Settings,
+    pub(crate) name: String,
+    pub(crate) source: Option<Source>,
+    pub(crate) settings: Settings,
+    /// Whether it was set. A concurrency limit has another default.
+    pub(crate) has_on_store_error: bool,
     pub(crate) host: Host,
 }
 
 impl Default for Options {
     fn default() -> Options {
-        Options { name: String::new(), source: None, settings: default_settings(), host: Default::default() }
+        Options {
+            name: String::new(),
+            source: None,
+            settings: default_settings(),
+            has_on_store_error: false,
+            host: Default::default(),
+        }
     }
 }
 
@@ -164,7 +175,7 @@ impl Options {
     ///
     /// Use `local` in production, so that each process keeps enforcing the limit during an outage.
     pub fn on_store_error(mut self, on_store_error: OnStoreError) -> Options {
-        self.settings.on_failure = on_store_error.into();
+        (self.settings.on_failure, self.has_on_store_error) = (on_store_error.into(), true);
         self
     }
 

@@ -49,7 +49,6 @@ impl Source {
     pub(crate) fn open(&self, request: &OpenRequest<'_>) -> Result<Supervisor, OpenError> {
         match self {
             Source::Url(address) => open_url(address, None, request),
-            #[cfg(not(target_os = "unknown"))]
             Source::Backend(open, identity) if identity.is_empty() => {
                 request.unregistered_handle(open(request.name, request.policies)?)
             }
@@ -79,6 +78,10 @@ impl OpenRequest<'_> {
         Ok(Arc::new(limiter))
     }
 
+    fn unregistered_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
+        Ok(Supervisor::new(self.limit(&*backend)?, backend, self.settings.clone()))
+    }
+
     /// Creates the state that the handles of this limit share.
     pub(crate) fn limit(&self, backend: &dyn Backend) -> Result<Arc<Limit>, OpenError> {
         Ok(Limit::new(self.name, self.policies, backend, self.settings.max_waiters, self.host.clock())?)
@@ -87,10 +90,6 @@ impl OpenRequest<'_> {
 
 #[cfg(not(target_os = "unknown"))]
 impl OpenRequest<'_> {
-    fn unregistered_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
-        Ok(Supervisor::new(self.limit(&*backend)?, backend, self.settings.clone()))
-    }
-
     #[cfg_attr(not(feature = "folder"), allow(unused_variables, reason = "nothing is opened"))]
     pub(crate) fn open_file_store(&self, path: &Path) -> Result<Arc<dyn Backend>, OpenError> {
         match self.inherited {

@@ -135,6 +135,10 @@ impl Backend for PostgresCounts {
 }
 
 fn long_log_warning(policy: &Policy) -> Option<String> {
+    // The log of a concurrency limit only has its leases.
+    if ratelimit_core::concurrency::lease_ms_of(std::slice::from_ref(policy)).is_some() {
+        return None;
+    }
     let Policy::SlidingWindow { limit, .. } = *policy else { return None };
     let length_ms = policy.window().length_ms();
     let entries = |step_ms: u64| limit.min(length_ms / step_ms + 1);

@@ -48,6 +48,8 @@ class Limit:
 
     def __init__(self, limit):
         policies = limit["policies"]
+        if isinstance(policies, int):
+            policies = [{"places": policies}]
         self.policies = policy_text.parse(policies) if isinstance(policies, str) else policies
         self.names = terms.validate(self.policies, limit)
         self.names_are_given = bool(limit.get("names"))
@@ -79,6 +81,9 @@ class Limit:
 
     def policy_items(self):
         for name, policy in zip(self.names, self.policies):
+            if "places" in policy:
+                yield f'{quoted(name)};q={policy["places"]};qu="concurrent-requests"'
+                continue
             permits, window = quota(policy)
             yield f"{quoted(name)};q={permits}" + (f";w={window}" if window else "")
 

@@ -52,6 +52,7 @@ pub struct ClientOptions {
 #[allow(missing_docs, reason = "the schema describes them")]
 pub enum Policies {
     Numbers(Vec<Policy>),
+    Concurrency(u32),
     Text(String),
 }
 
@@ -168,6 +169,7 @@ pub struct HttpCase<Q = Question> {
 struct Index {
     http_files: Vec<Listed>,
     calendar_http_files: Vec<Listed>,
+    concurrency_http_files: Vec<Listed>,
     pause_files: Vec<Listed>,
 }
 
@@ -203,12 +205,14 @@ impl<'de, Q: DeserializeOwned> Deserialize<'de> for WrittenCase<Q> {
     }
 }
 
-/// Reads all cases of the files that `tests/vectors/index.json` lists under `http_files` and `calendar_http_files`.
+/// Reads all cases of the files that `tests/vectors/index.json` lists under a name that ends in `http_files`.
 ///
 /// # Errors
 /// If a file cannot be read, does not follow `http-schema.json`, or has another number of cases than in the index.
 pub fn http_cases() -> Result<Vec<HttpCase>> {
-    listed_cases(|index| index.http_files.into_iter().chain(index.calendar_http_files).collect())
+    listed_cases(|index| {
+        index.http_files.into_iter().chain(index.calendar_http_files).chain(index.concurrency_http_files).collect()
+    })
 }
 
 /// Reads all cases of the files that `tests/vectors/index.json` lists under `pause_files`.

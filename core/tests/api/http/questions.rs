@@ -115,6 +115,7 @@ fn terms(limit: &asked::Limit) -> Result<Terms, Error> {
     let policies: Vec<_> = match &limit.policies {
         asked::Policies::Numbers(policies) => policies.iter().map(subject::policy).collect(),
         asked::Policies::Text(text) => ratelimit_core::Policy::parse_stack(text)?,
+        asked::Policies::Concurrency(_) => Vec::new(),
     };
     let mut options = TermsOptions { names: limit.names.clone(), ..TermsOptions::default() };
     if let Some(word) = &limit.fields {
@@ -123,7 +124,10 @@ fn terms(limit: &asked::Limit) -> Result<Terms, Error> {
     if let Some(status) = limit.saturated_status {
         options.saturated_status = status;
     }
-    Terms::new(&policies, &options)
+    match limit.policies {
+        asked::Policies::Concurrency(places) => Terms::concurrency(places, &options),
+        _ => Terms::new(&policies, &options),
+    }
 }
 
 fn client_options(given: &asked::ClientOptions) -> ClientOptions {

@@ -6,6 +6,7 @@ from over_http.cases import (
     answers,
     calendars,
     clients,
+    concurrency,
     forwarded,
     keys,
     names,
@@ -19,3 +20,5 @@ THEMES = [addresses, clients, forwarded, keys, answers, accept, terms, refunds, 
 PAUSE_THEMES = [pauses]
 # Listed apart, because their policies are strings.
 CALENDAR_THEMES = [calendars]
+# Listed apart, because not every language has concurrency limits.
+CONCURRENCY_THEMES = [concurrency]

@@ -1,0 +1,195 @@
+//! Taking a place: the check, who decides if the store fails, and FIFO waiting.
+
+use super::lease::Lease;
+use super::ledger::Turn;
+use super::{Places, sooner};
+use crate::decision::{DecidedBy, Decision, Kind};
+use crate::driver::{Call, CallError, Failure, OnFailure, Step, StoreCheck, Work};
+use crate::key::{AsKey, KeyRef, OwnedKey};
+use crate::queue::error::WaitError;
+use crate::queue::timeout_ms;
+use alloc::sync::Arc;
+use core::mem;
+use core::task::Waker;
+use core::time::Duration;
+
+/// The wait that decisions report, because nobody knows when work ends.
+const WAIT_MS: u64 = 1_000;
+/// The first waiter pauses for up to a tenth of the time that it has polled, within these bounds.
+const SHORT_PAUSE_MS: u64 = 50;
+const LONG_PAUSE_MS: u64 = 500;
+
+/// A lease, or the denial.
+pub type Acquired = Result<Lease, Decision>;
+type AcquireResult = Result<Acquired, CallError>;
+
+struct Acquire {
+    places: Arc<Places>,
+    key: OwnedKey,
+    turn: Turn,
+    /// `None` for a call that does not wait.
+    ends_ms: Option<u64>,
+    /// A call joins the queue after its first denial, so calls that find room do not wait for each other's round trips.
+    is_queued: bool,
+    /// The check in flight, and when it was sent.
+    check: Option<(StoreCheck, u64)>,
+    denial: Decision,
+    /// Set if the last check failed.
+    was_busy: Option<bool>,
+    /// These two are on the steady clock, because other processes do not follow a test clock.
+    polls_since_ms: Option<u64>,
+    next_poll_ms: u64,
+}
+
+impl Places {
+    /// Starts taking a place. A timeout of `None` has no end. Dropping the call takes nothing.
+    ///
+    /// The caller must start the renewal of the lease: see [`Lease::renew`].
+    pub fn acquire(self: &Arc<Self>, key: KeyRef<'_>, timeout: Option<Duration>) -> Call<AcquireResult> {
+        let (timeout_ms, now_ms) = (timeout_ms(timeout), self.now_ms());
+        if self.needs_no_grants()
+            && !self.wide.is_closed()
+            && let Ok(lease) =
+                self.admit(key, Some((self.limit, u64::MAX)), self.decision(DecidedBy::Store, now_ms), None, now_ms)
+        {
+            self.wide.count(lease.decision(), None);
+            return Call::done(Ok(Ok(lease)));
+        }
+        let mut acquire = Acquire {
+            places: Arc::clone(self),
+            key: OwnedKey::new(key),
+            turn: self.ledger.next_turn(self.limit),
+            ends_ms: (timeout_ms > 0).then(|| now_ms.saturating_add(timeout_ms)),
+            is_queued: false,
+            check: None,
+            denial: denied(Kind::Denied, self.decision(DecidedBy::Store, now_ms)),
+            was_busy: None,
+            polls_since_ms: None,
+            next_poll_ms: 0,
+        };
+        acquire.poll(Waker::noop()).map_or_else(|_| Call::running(acquire), Call::done)
+    }
+
+    fn decision(&self, decided_by: DecidedBy, at_ms: u64) -> Decision {
+        let (limit, degraded) = (self.limit, decided_by != DecidedBy::Store);
+        Decision { limit, cost: 1, at_ms, retry_after_ms: Some(0), decided_by, degraded, ..Decision::default() }
+    }
+
+    /// Creates a lease. With a `turn`, this process's leases decide whether there is room.
+    fn admit(
+        self: &Arc<Self>,
+        key: KeyRef<'_>,
+        turn: Option<Turn>,
+        mut decision: Decision,
+        grant: Option<Decision>,
+        sent_ms: u64,
+    ) -> Acquired {
+        let added = self.ledger.add(key, turn, self.wide.settings().max_identities);
+        let (epoch, held) = added.map_err(|kind| denied(kind, decision))?;
+        if turn.is_some() {
+            decision.remaining = self.limit - held;
+        }
+        if decision.decided_by != DecidedBy::Nobody {
+            decision.reset_after_ms = WAIT_MS;
+        }
+        Ok(Lease::new(self, key, epoch, decision, grant, sent_ms))
+    }
+}
+
+fn denied(kind: Kind, decision: Decision) -> Decision {
+    Decision { kind, remaining: 0, reset_after_ms: WAIT_MS, retry_after_ms: Some(WAIT_MS), ..decision }
+}
+
+impl Acquire {
+    /// Starts or continues one attempt.
+    fn attempt(&mut self, now_ms: u64, waker: &Waker) -> Result<Acquired, Step<AcquireResult>> {
+        let (places, key, turn) = (&self.places, self.key.as_key(), Some(self.turn));
+        let plain = |decided_by| places.decision(decided_by, now_ms);
+        if self.check.is_none() && places.limit > 0 {
+            if places.needs_no_grants() {
+                return Ok(places.admit(key, turn, plain(DecidedBy::Store), None, now_ms));
+            }
+            // A test clock can jump past a lease's end before its renewal has run.
+            if places.test_clock().is_some() && places.ledger.held(key) >= places.limit {
+                return Ok(Err(denied(Kind::Denied, plain(DecidedBy::Store))));
+            }
+        }
+        let left_ms = self.ends_ms.map(|ends_ms| ends_ms.saturating_sub(now_ms));
+        let (check, sent_ms) =
+            self.check.get_or_insert_with(|| (places.view.check_in_store(key, true, left_ms), now_ms));
+        let (result, sent_ms) = (check.poll(waker).answer()?, *sent_ms);
+        (self.check, self.was_busy) = (None, result.as_ref().err().map(Failure::is_busy));
+        Ok(match result {
+            Ok(grant) if grant.is_allowed() => places.admit(key, None, grant, Some(grant), sent_ms),
+            Ok(denial) if denial.blocked || denial.kind == Kind::ExceedsLimit => Err(denial),
+            Ok(denial) => Err(denied(denial.kind, denial)),
+            Err(Failure::Busy(_)) if left_ms > Some(0) => Err(denied(Kind::Denied, plain(DecidedBy::Nobody))),
+            Err(failure) => match places.wide.report_failure(key, &failure) {
+                OnFailure::Allow => places.admit(key, None, plain(DecidedBy::Nobody), None, now_ms),
+                OnFailure::Deny => Err(denied(Kind::Denied, plain(DecidedBy::Nobody))),
+                OnFailure::Local => places.admit(key, turn, plain(DecidedBy::Local), None, now_ms),
+            },
+        })
+    }
+
+    fn pause(&mut self) {
+        let now_ms = self.places.wide.steady_ms();
+        let polled_ms = now_ms.saturating_sub(*self.polls_since_ms.get_or_insert(now_ms));
+        let max_ms = (polled_ms / 10).clamp(SHORT_PAUSE_MS, LONG_PAUSE_MS);
+        self.next_poll_ms = now_ms + self.places.ledger.pause_ms(max_ms, self.places.process);
+    }
+
+    fn finish(&self, acquired: Acquired) -> Acquired {
+        self.places.wide.count(acquired.as_ref().map_or_else(|denial| denial, Lease::decision), self.was_busy);
+        acquired
+    }
+}
+
+impl Work<AcquireResult> for Acquire {
+    fn poll(&mut self, waker: &Waker) -> Result<AcquireResult, Step<AcquireResult>> {
+        let places = Arc::clone(&self.places);
+        if places.is_inherited() {
+            return Ok(Err(WaitError::Closed.into()));
+        }
+        // The waker is registered before anything is read, so that no release, close or clock step is missed.
+        let max_waiters = places.wide.settings().max_waiters;
+        if self.is_queued
+            && let Err(error) = places.ledger.join(self.key.as_key(), self.turn, waker, max_waiters)
+        {
+            return Ok(Err(error.into()));
+        }
+        if self.ends_ms.is_some() && places.wide.is_closed() {
+            return Ok(Err(WaitError::Closed.into()));
+        }
+        let (now_ms, is_first) = (places.now_ms(), places.ledger.is_first(self.key.as_key(), self.turn));
+        let left_ms = self.ends_ms.map_or(0, |ends_ms| ends_ms.saturating_sub(now_ms));
+        // In a shared store a release does not cut the pause short, or this process would win every place back.
+        let is_due = places.is_in_memory || left_ms == 0 || places.wide.steady_ms() >= self.next_poll_ms;
+        if self.check.is_some() || (is_first && is_due) {
+            match self.attempt(now_ms, waker)? {
+                Err(denial) if self.ends_ms.is_some() && denial.kind != Kind::ExceedsLimit => self.denial = denial,
+                acquired => return Ok(Ok(self.finish(acquired))),
+            }
+            self.pause();
+        }
+        if left_ms == 0 {
+            return Ok(Ok(self.finish(Err(Decision { timed_out: self.ends_ms.is_some(), ..self.denial }))));
+        }
+        if !mem::replace(&mut self.is_queued, true) {
+            return self.poll(waker);
+        }
+        let polls = is_first && (!places.needs_no_grants() || self.denial.kind == Kind::Saturated);
+        let pause_ms = polls.then(|| self.next_poll_ms.saturating_sub(places.wide.steady_ms()));
+        Err(Step::Sleep(sooner(pause_ms, places.timer_ms(left_ms).filter(|_| self.ends_ms != Some(u64::MAX)))))
+    }
+}
+
+impl Drop for Acquire {
+    fn drop(&mut self) {
+        if self.places.is_inherited() {
+            mem::forget((self.check.take(), Arc::clone(&self.places)));
+        } else if self.is_queued {
+            self.places.ledger.leave(self.key.as_key(), self.turn);
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Concurrency limits on virtual time: seeded runs, and what a limit costs in round trips and timers.
+
+mod store;
+mod world;
+
+use crate::variable;
+use std::panic::catch_unwind;
+use world::{LEASE_MS, PROCESS_ID, World};
+
+fn simulate(seed: u64) {
+    let is_in_memory = seed.is_multiple_of(5);
+    let count = if is_in_memory { 1 } else { 3 };
+    let mut world = World::new(seed, count, is_in_memory);
+    world.renews_alone = world.random.one_in(3);
+    let limits = world.random.pick(&[[1, 1], [3, 3], [2, 5]]);
+    let (call_ticks, fault_ticks) = (world.random.pick(&[8, 40]), world.random.pick(&[300, 1_500]));
+    for _ in 0..1_500 {
+        let (index, limit) = (world.random.index(count), world.random.pick(&limits));
+        if world.random.one_in(call_ticks) {
+            let timeout_ms = world.random.pick(&[0, 0, 100, 2_000, 7_000]);
+            // Some jobs end during their first renewal.
+            let hold_ms = world.random.pick(&[0, 100, LEASE_MS / 3 - 40, 2 * LEASE_MS]) + world.random.below(80);
+            world.acquire(index, limit, timeout_ms, hold_ms);
+        }
+        if world.random.one_in(60) {
+            world.cancel(index);
+        }
+        if !is_in_memory && world.random.one_in(fault_ticks) {
+            world.inject_fault(index);
+        }
+        world.tick();
+    }
+    world.run_for(18_000);
+    assert_eq!(world.used(), 0, "a place is lost at the end");
+    assert!(world.processes.iter().all(|process| process.background.is_empty()), "a timer outlives the leases");
+}
+
+#[test]
+fn seeded_runs_keep_the_limit_and_lose_no_place() {
+    let seeds = variable("RATELIMIT_SEED").map_or(0..variable("LEASE_SEEDS").unwrap_or(60), |seed| seed..seed + 1);
+    let failed: Vec<_> = seeds.filter(|seed| catch_unwind(|| simulate(*seed)).is_err()).take(10).collect();
+    assert!(failed.is_empty(), "replay with RATELIMIT_SEED, one of {failed:?}");
+}
+
+fn sent(world: &World) -> usize {
+    world.processes[0].link.lock().unwrap().sent
+}
+
+#[test]
+fn a_short_job_takes_two_requests() {
+    let mut world = World::new(0, 1, false);
+    world.acquire(0, 1, 5_000, 100);
+    world.run_for(LEASE_MS);
+    assert_eq!((sent(&world), world.used()), (2, 0));
+}
+
+#[test]
+fn all_leases_share_one_timer() {
+    let mut world = World::new(0, 1, false);
+    (0..1_000).for_each(|_| world.acquire(0, 1_000, 0, 60_000));
+    world.run_for(LEASE_MS + 500);
+    assert_eq!((world.used(), world.processes[0].background.len(), sent(&world)), (1_000, 1, 7_000));
+}
+
+#[test]
+fn only_the_first_waiter_polls_and_its_pause_grows() {
+    let mut world = World::new(0, 2, false);
+    world.acquire(1, 1, 0, 60_000);
+    world.tick();
+    (0..20).for_each(|_| world.acquire(0, 1, 60_000, 0));
+    world.run_for(5_000);
+    let before = sent(&world);
+    world.run_for(10_000);
+    assert!((20..60).contains(&(sent(&world) - before)));
+}
+
+#[test]
+fn processes_take_turns() {
+    let mut world = World::new(0, 4, false);
+    (0..400).for_each(|call| world.acquire(call % 4, 1, 60_000, 50));
+    world.run_for(10_000);
+    let granted: Vec<_> = world.processes.iter().map(|process| process.granted).collect();
+    assert!(granted.iter().all(|count| *count >= 10), "{granted:?}");
+}
+
+#[test]
+fn the_child_of_a_fork_neither_renews_nor_releases() {
+    let mut world = World::new(0, 1, false);
+    world.acquire(0, 1, 0, 60_000);
+    world.run_for(100);
+    PROCESS_ID.set(2);
+    world.run_for(LEASE_MS / 2);
+    world.processes[0].holders.clear();
+    assert_eq!((sent(&world), world.used()), (1, 1));
+}

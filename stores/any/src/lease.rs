@@ -1,0 +1,113 @@
+//! Leases for Rust programs, and the thread that renews them.
+
+use crate::concurrency::Concurrency;
+use crate::pending::Pending;
+use ratelimit_core::driver::{Call, CallError};
+use ratelimit_core::{AsKey, Decision, KeyRef, concurrency};
+use ratelimit_shared::RuntimeThread;
+use std::fmt;
+use std::time::Duration;
+use tokio::runtime::Builder;
+
+/// A thread of its own, because a renewal can wait for a file's lock or run the user's warning callback.
+static RENEWALS: RuntimeThread = RuntimeThread::new("ratelimit-lease", Builder::enable_time);
+
+/// A place in a [`Concurrency`] limit. Dropping it frees the place, without waiting for a remote store.
+///
+/// The child of a fork neither renews nor releases its parent's leases.
+#[derive(Debug)]
+#[must_use = "dropping a lease frees its place; keep it in a variable while the job runs"]
+pub struct Lease(concurrency::Lease);
+
+impl Lease {
+    /// Returns the decision that granted the lease.
+    pub fn decision(&self) -> &Decision {
+        self.0.decision()
+    }
+
+    /// Frees the place, and lets you wait for the store, as before the process exits. If the store fails, the lease expires.
+    pub fn release(mut self) -> Pending<()> {
+        self.start_release().into()
+    }
+
+    #[doc(hidden)]
+    pub fn start_release(&mut self) -> Call<()> {
+        self.0.release()
+    }
+
+    fn renewed(lease: concurrency::Lease) -> Lease {
+        // If no thread can be started, the next lease tries again for all of them.
+        if let Some(renewer) = lease.renew()
+            && let Ok(runtime) = RENEWALS.handle()
+        {
+            runtime.spawn(renewer.finish(tokio::time::sleep));
+        }
+        Lease(lease)
+    }
+}
+
+/// Why a call got no [`Lease`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AcquireError {
+    /// No place was free before the timeout.
+    Denied(Decision),
+    /// The call could not wait: the limit is closed, or too many calls wait.
+    Call(CallError),
+}
+
+impl fmt::Display for AcquireError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            AcquireError::Denied(denial) => {
+                write!(f, "no place is free under the concurrency limit of {}", denial.limit)
+            }
+            AcquireError::Call(error) => error.fmt(f),
+        }
+    }
+}
+
+impl std::error::Error for AcquireError {}
+
+impl Concurrency {
+    /// Takes a place if one is free and no call of this process waits for it.
+    pub fn try_acquire(&self, key: impl AsKey) -> Pending<Result<Lease, AcquireError>> {
+        self.acquire(key, Duration::ZERO)
+    }
+
+    /// Waits for a place, FIFO within this process. A timeout of `None` has no end. Dropping the call takes no place.
+    pub fn acquire(
+        &self,
+        key: impl AsKey,
+        timeout: impl Into<Option<Duration>>,
+    ) -> Pending<Result<Lease, AcquireError>> {
+        let call = self.start_acquire(key.as_key(), timeout.into());
+        call.map(|result| result.map_err(AcquireError::Call)?.map_err(AcquireError::Denied)).into()
+    }
+
+    /// Starts taking a lease that this crate's thread renews.
+    #[doc(hidden)]
+    pub fn start_acquire(
+        &self,
+        key: KeyRef<'_>,
+        timeout: Option<Duration>,
+    ) -> Call<Result<Result<Lease, Decision>, CallError>> {
+        self.with(|places| places.acquire(key, timeout)).map(|result| Ok(result?.map(Lease::renewed)))
+    }
+
+    /// Counts the places that a key holds. A lease counts twice during its renewal. While the store has failed or a cluster
+    /// is degraded, only this process's leases count.
+    pub fn in_flight(&self, key: impl AsKey) -> Pending<u32> {
+        self.with(|places| places.in_flight(key.as_key())).into()
+    }
+
+    /// Waits until the store works, as [`Handle::ready`](crate::Handle::ready) does.
+    pub fn ready(&self, timeout: impl Into<Option<Duration>>) -> Pending<Result<(), CallError>> {
+        self.handle().start_ready(timeout.into()).into()
+    }
+
+    /// Frees all places, for tests. This process's leases become invalid; those of others return at their renewal.
+    pub fn clear(&self) -> Pending<Result<(), CallError>> {
+        self.with(|places| places.clear()).map(|reply| reply.map(drop)).into()
+    }
+}
