@@ -7,7 +7,7 @@ use sfv::{BareItem, List, ListEntry, Parser};
 pub(crate) fn judge(fields: &[HeaderField<'_>]) {
     for (name, value) in fields {
         match *name {
-            "ratelimit-policy" => items(value, &[&["q", "w"], &["q"]]),
+            "ratelimit-policy" => items(value, &[&["q", "w"], &["q"], &["q", "qu"]]),
             "ratelimit" => items(value, &[&["a", "w", "r", "t"], &["a", "r"]]),
             "retry-after" | "x-ratelimit-limit" | "x-ratelimit-remaining" | "x-ratelimit-reset" => {
                 assert!(value.parse::<u64>().is_ok_and(|number| number.to_string() == **value), "{name}: {value}");
@@ -34,6 +34,10 @@ fn items(value: &str, parameters: &[&[&str]]) {
         let names: Vec<&str> = item.params.keys().map(|key| key.as_str()).collect();
         assert!(parameters.contains(&names.as_slice()), "{value}: {names:?}");
         for (name, number) in &item.params {
+            if name.as_str() == "qu" {
+                assert!(matches!(number, BareItem::String(_)), "{value}: a unit is a String");
+                continue;
+            }
             let least = u8::from(name.as_str() == "w" && names[0] == "q");
             assert!(matches!(number, BareItem::Integer(number) if *number >= least.into()), "{value}: {number:?}");
         }
