@@ -29,7 +29,7 @@ struct Acquire {
     turn: Turn,
     /// `None` for a call that does not wait.
     ends_ms: Option<u64>,
-    /// A call joins the queue after its first denial, so calls that find room do not wait for each other's round trips.
+    /// A call joins the queue only when it has to sleep, so calls that find room do not wait for each other's round trips.
     is_queued: bool,
     /// The check in flight, and when it was sent.
     check: Option<(StoreCheck, u64)>,
@@ -65,9 +65,18 @@ impl Places {
             denial: denied(Kind::Denied, self.decision(DecidedBy::Store, now_ms)),
             was_busy: None,
             polls_since_ms: None,
-            next_poll_ms: 0,
+            next_poll_ms: self.ledger.yields_until_ms(key),
         };
         acquire.poll(Waker::noop()).map_or_else(|_| Call::running(acquire), Call::done)
+    }
+
+    /// Makes waiting calls pause after the release of a key's last place, for a tenth of the time that it was held.
+    /// Otherwise a worker in a loop would take it back at once, and other processes would never find it free.
+    pub(super) fn yield_place(&self, key: KeyRef<'_>, acquired_ms: u64) {
+        if !self.is_in_memory && self.test_clock().is_none() {
+            let now_ms = self.wide.steady_ms();
+            self.ledger.yield_until(key, now_ms + (now_ms.saturating_sub(acquired_ms) / 10).min(SHORT_PAUSE_MS));
+        }
     }
 
     fn decision(&self, decided_by: DecidedBy, at_ms: u64) -> Decision {

@@ -2,7 +2,7 @@
 
 use super::Places;
 use super::renewal::{Schedule, next_renewal_ms};
-use crate::decision::Decision;
+use crate::decision::{DecidedBy, Decision};
 use crate::driver::{Call, Step, Work};
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::sync::Lock;
@@ -16,6 +16,7 @@ pub struct Lease {
     key: OwnedKey,
     epoch: u64,
     decision: Decision,
+    sent_ms: u64,
     /// `None` if the store needs no grants.
     claim: Option<Arc<Claim>>,
     is_released: bool,
@@ -64,7 +65,15 @@ impl Lease {
             let (_, id) = places.ledger.next_turn(0);
             Arc::new(Claim { places: Arc::clone(places), key: OwnedKey::new(key), id, epoch, state })
         });
-        Lease { places: Arc::clone(places), key: OwnedKey::new(key), epoch, decision, claim, is_released: false }
+        Lease {
+            places: Arc::clone(places),
+            key: OwnedKey::new(key),
+            epoch,
+            decision,
+            sent_ms,
+            claim,
+            is_released: false,
+        }
     }
 
     pub fn decision(&self) -> &Decision {
@@ -95,6 +104,9 @@ impl Lease {
         if self.places.is_inherited() {
             mem::forget((self.claim.take(), Arc::clone(&self.places)));
             return Call::done(());
+        }
+        if self.decision.remaining == 0 && self.decision.decided_by == DecidedBy::Store {
+            self.places.yield_place(self.key.as_key(), self.sent_ms);
         }
         let call = self.claim.take().map_or(Call::done(()), Release::start);
         self.places.ledger.remove(self.key.as_key(), self.epoch);

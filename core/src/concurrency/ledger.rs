@@ -26,6 +26,8 @@ struct State {
     rows: HashTable<Row>,
     totals: Totals,
     random: Option<u64>,
+    /// The hash of the key that was last left to other processes, and until which steady time.
+    yielded: (u64, u64),
 }
 
 #[derive(Default)]
@@ -156,6 +158,15 @@ impl Ledger {
     pub(super) fn wake_all(&self) {
         let all: Vec<_> = self.state.lock().rows.iter().flat_map(|row| row.waiters.values().cloned()).collect();
         all.into_iter().for_each(Waker::wake);
+    }
+
+    pub(super) fn yield_until(&self, key: KeyRef<'_>, until_ms: u64) {
+        self.state.lock().yielded = (self.hash(key), until_ms);
+    }
+
+    pub(super) fn yields_until_ms(&self, key: KeyRef<'_>) -> u64 {
+        let (hash, until_ms) = self.state.lock().yielded;
+        if hash == self.hash(key) { until_ms } else { 0 }
     }
 
     pub(super) fn seed_pauses(&self, seed: u64) {

@@ -91,14 +91,14 @@ impl Places {
         self.lease_ms
     }
 
-    /// Starts counting the leases of a key. Without an exact reply from the store, it counts those of this process.
+    /// Starts counting the leases of a key. If the store has failed or the key is blocked, it counts those of this process.
     pub fn in_flight(&self, key: KeyRef<'_>) -> Call<u32> {
         let own = self.ledger.held(key);
         if self.needs_no_grants() {
             return Call::done(own);
         }
-        let at_least = if self.test_clock().is_some() { own } else { 0 };
-        Call::running(Count { peek: self.wide.check_in_store(key, false, None), own, at_least })
+        let has_test_clock = self.test_clock().is_some();
+        Call::running(Count { peek: self.wide.check_in_store(key, false, None), own, has_test_clock })
     }
 
     /// Invalidates this process's leases, which are then neither renewed nor released, and starts clearing the store.
@@ -162,14 +162,15 @@ impl fmt::Debug for Places {
 struct Count {
     peek: StoreCheck,
     own: u32,
-    /// A test clock can jump past a lease's end before its renewal has run.
-    at_least: u32,
+    has_test_clock: bool,
 }
 
 impl Work<u32> for Count {
     fn poll(&mut self, waker: &Waker) -> Result<u32, Step<u32>> {
-        let peek = self.peek.poll(waker).answer()?.ok().filter(|peek| peek.is_allowed() && !peek.degraded);
-        Ok(peek.map_or(self.own, |peek| WIDE_LIMIT.saturating_sub(Reply::Decision(peek).permits()).max(self.at_least)))
+        let Some(peek) = self.peek.poll(waker).answer()?.ok().filter(Decision::is_allowed) else { return Ok(self.own) };
+        // Until its next renewal, a degraded cluster can miss a lease, and a test clock can have jumped past its end.
+        let at_least = if peek.degraded || self.has_test_clock { self.own } else { 0 };
+        Ok(WIDE_LIMIT.saturating_sub(Reply::Decision(peek).permits()).max(at_least))
     }
 }
 

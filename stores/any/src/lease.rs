@@ -95,8 +95,8 @@ impl Concurrency {
         self.with(|places| places.acquire(key, timeout)).map(|result| Ok(result?.map(Lease::renewed)))
     }
 
-    /// Counts the places that a key holds. A lease counts twice during its renewal. While the store has failed or a cluster
-    /// is degraded, only this process's leases count.
+    /// Counts the places that a key holds. A lease counts twice during its renewal. While the store has failed, only
+    /// this process's leases count.
     pub fn in_flight(&self, key: impl AsKey) -> Pending<u32> {
         self.with(|places| places.in_flight(key.as_key())).into()
     }

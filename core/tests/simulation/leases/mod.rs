@@ -84,6 +84,20 @@ fn processes_take_turns() {
 }
 
 #[test]
+fn a_worker_in_a_loop_lets_another_process_in() {
+    let mut world = World::new(0, 2, false);
+    world.acquire(0, 1, 60_000, 60_000);
+    world.tick();
+    world.acquire(1, 1, 60_000, 0);
+    for _ in 0..40 {
+        world.run_for(1_000);
+        world.processes[0].holders.clear();
+        world.acquire(0, 1, 60_000, 60_000);
+    }
+    assert_eq!(world.processes[1].granted, 1);
+}
+
+#[test]
 fn the_child_of_a_fork_neither_renews_nor_releases() {
     let mut world = World::new(0, 1, false);
     world.acquire(0, 1, 0, 60_000);

@@ -180,6 +180,13 @@ impl World {
         self.processes.iter().map(count).sum()
     }
 
+    /// Counts the leases that the store granted later in the same tick under a higher limit, but that arrived first.
+    fn granted_after(&self, lease: &Lease) -> usize {
+        let own = lease.decision();
+        let others = self.processes.iter().flat_map(|process| &process.holders).map(|(other, _)| other.decision());
+        others.filter(|other| other.at_ms == own.at_ms && other.limit - other.remaining > own.limit).count()
+    }
+
     pub(super) fn run_for(&mut self, ms: u64) {
         (0..ms / TICK_MS).for_each(|_| self.tick());
     }
@@ -239,7 +246,8 @@ impl World {
     fn run_waiter(&mut self, index: usize, position: usize) -> bool {
         let now_ms = self.clock.now_ms();
         let Some(result) = self.processes[index].waiters[position].call.run(now_ms) else { return false };
-        let (certain, process) = (self.certain(), &mut self.processes[index]);
+        let later = result.iter().flatten().map(|lease| self.granted_after(lease)).sum();
+        let (certain, process) = (self.certain().saturating_sub(later), &mut self.processes[index]);
         let Waiter { limit, began_ms, timeout_ms, hold_ms, .. } = process.waiters.remove(position);
         let ahead = process.waiters[..position].iter().find(|other| other.limit == limit);
         let (has_room, is_healthy) = (process.holders.len() < limit as usize, began_ms >= process.in_doubt.end);

@@ -123,10 +123,25 @@ fn live_leases_decide_during_an_outage(kind: Kind) {
     store.server = None;
     assert_eq!((denial(&jobs).decided_by, jobs.in_flight("ada").wait()), (DecidedBy::Local, 1));
     until(|| allows.try_acquire("ada").wait().is_ok());
+    assert_eq!(denial(&allows.with_limit(0).unwrap()).kind, ratelimit_any::Kind::ExceedsLimit);
     held.release().wait();
     assert_eq!(denial(&denies).decided_by, DecidedBy::Nobody);
     assert!(jobs.try_acquire("ada").wait().unwrap().decision().degraded);
     assert!(!store.warnings("this process counts alone").is_empty());
+}
+
+#[test]
+fn a_degraded_cluster_counts_the_leases_of_all_processes() {
+    let store = Store::start(Kind::Cluster);
+    let jobs = open(&store.options(), 2);
+    let own = jobs.try_acquire("ada").wait().unwrap();
+    store.signal("-KILL");
+    until(|| jobs.handle().peek("ada").wait().is_ok_and(|peek| peek.degraded && peek.decided_by == DecidedBy::Store));
+    // The lease of another process is a grant that this one's ledger does not have.
+    assert!(jobs.handle().check("ada").wait().is_allowed() && jobs.handle().usage("ada").wait().is_err());
+    assert_eq!((jobs.in_flight("ada").wait(), denial(&jobs).decided_by), (2, DecidedBy::Store));
+    own.release().wait();
+    assert_eq!(jobs.in_flight("ada").wait(), 1);
 }
 
 #[test]
