@@ -74,6 +74,10 @@ typedef enum {
 
 typedef struct ratelimit_cluster ratelimit_cluster;
 
+typedef struct ratelimit_concurrency ratelimit_concurrency;
+
+typedef struct ratelimit_lease ratelimit_lease;
+
 typedef struct ratelimit_limiter ratelimit_limiter;
 
 typedef struct {
@@ -389,6 +393,28 @@ ratelimit_status ratelimit_consume_all_or_start(const ratelimit_request *request
                                                 ratelimit_decision *decisions,
                                                 size_t *index,
                                                 uint64_t *ticket);
+
+ratelimit_status ratelimit_concurrency_open(uint64_t limit,
+                                            uint64_t lease_ms,
+                                            const ratelimit_option *options,
+                                            size_t option_count,
+                                            ratelimit_concurrency **jobs);
+
+ratelimit_status ratelimit_concurrency_with_limit(const ratelimit_concurrency *jobs,
+                                                  uint64_t limit,
+                                                  ratelimit_concurrency **view);
+
+ratelimit_status ratelimit_acquire(const ratelimit_concurrency *jobs,
+                                   const ratelimit_key *key,
+                                   uint64_t timeout_ms,
+                                   ratelimit_lease **lease,
+                                   ratelimit_decision *decision);
+
+ratelimit_status ratelimit_release(ratelimit_lease *lease);
+
+ratelimit_status ratelimit_in_flight(const ratelimit_concurrency *jobs, const ratelimit_key *key, uint32_t *count);
+
+ratelimit_status ratelimit_concurrency_free(ratelimit_concurrency *jobs);
 
 ratelimit_status ratelimit_reset(ratelimit_limiter *limiter, const ratelimit_key *key, bool *had_row);
 

@@ -27,6 +27,7 @@
  *   ratelimit_consume             waits for permits, up to a timeout
  *   ratelimit_peek                decides without taking permits
  *   ratelimit_refund              returns the permits of an allowed request
+ *   ratelimit_concurrency_open    creates a limit on the jobs in flight
  *   ratelimit_last_error_message  says why a call failed
  *   ratelimit_free                frees a limiter
  *
@@ -303,6 +304,12 @@ typedef enum {
 
 /** This process's membership in a cluster. Join once, and set it as config.cluster of every limiter. */
 typedef struct ratelimit_cluster ratelimit_cluster;
+
+/** A limit on the jobs of a key that are in flight at once. It is thread-safe: create it once and share it. */
+typedef struct ratelimit_concurrency ratelimit_concurrency;
+
+/** A place in a concurrency limit. The library renews it until you pass it to ratelimit_release. */
+typedef struct ratelimit_lease ratelimit_lease;
 
 /** A rate limiter. It is thread-safe: create it once and share it. */
 typedef struct ratelimit_limiter ratelimit_limiter;
@@ -1238,6 +1245,91 @@ ratelimit_status ratelimit_consume_all_or_start(const ratelimit_request *request
                                                 ratelimit_decision *decisions,
                                                 size_t *index,
                                                 uint64_t *ticket);
+
+/* ---- Concurrency limits ---- */
+
+/**
+ * Creates a concurrency limit. Those with the same store, name and lease_ms share their places, and one without a store
+ * counts in this process. It does not wait for a server or a cluster. Free it with ratelimit_concurrency_free.
+ *
+ * It is not a lock: work is never interrupted, so a store failure or a stalled process can exceed the limit. Warnings go
+ * to the callback of ratelimit_on_warning, or to stderr.
+ *
+ * - `limit`: the places per key, 0 to 1,000.
+ * - `lease_ms`: how long a crashed process keeps its places at most, 1,000 to 3,600,000. 0 selects the default, 15,000.
+ * - `options`: `option_count` of name, store, deadline_ms, on_store_error, max_identities and max_waiters; may be NULL if
+ *   there are none. Here on_store_error defaults to "local".
+ * - `jobs`: receives the limit.
+ *
+ * Fails with RATELIMIT_OUT_OF_RANGE (`limit`, `lease_ms`), and as ratelimit_new does with a store or options.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_concurrency_open(uint64_t limit,
+                                            uint64_t lease_ms,
+                                            const ratelimit_option *options,
+                                            size_t option_count,
+                                            ratelimit_concurrency **jobs);
+
+/**
+ * Creates a view that shares the leases of `jobs`, but enforces another limit, such as that of a customer's plan. It does
+ * not query the store. Free it with ratelimit_concurrency_free, before or after the original.
+ *
+ * Fails with RATELIMIT_OUT_OF_RANGE (`limit`), RATELIMIT_NULL_POINTER.
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_concurrency_with_limit(const ratelimit_concurrency *jobs,
+                                                  uint64_t limit,
+                                                  ratelimit_concurrency **view);
+
+/**
+ * Takes a place, and blocks until one is free or the timeout ends. Waiting calls are served FIFO within a process. A
+ * denial is not an error: the status is RATELIMIT_OK, and the lease is NULL.
+ *
+ * - `timeout_ms`: how long to wait at most. 0 does not wait; RATELIMIT_FOREVER waits for ever.
+ * - `lease`: receives the lease, which you must pass to ratelimit_release, or NULL if the call is denied.
+ * - `decision`: receives the decision; may be NULL. A full limit reports a retry time of one second.
+ *
+ * Fails with RATELIMIT_TOO_MANY_WAITERS, RATELIMIT_NULL_POINTER, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_TOO_LONG (`key`).
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_acquire(const ratelimit_concurrency *jobs,
+                                   const ratelimit_key *key,
+                                   uint64_t timeout_ms,
+                                   ratelimit_lease **lease,
+                                   ratelimit_decision *decision);
+
+/**
+ * Releases a place and frees its lease, which must not be used again. Any thread may call it. NULL is allowed and does
+ * nothing. It blocks for the store's reply; if the store has failed, the place expires within lease_ms.
+ *
+ * In the child of a fork, it only frees the child's copy of an inherited lease. The parent keeps the place.
+ *
+ * Always returns RATELIMIT_OK.
+ */
+RATELIMIT_API ratelimit_status ratelimit_release(ratelimit_lease *lease);
+
+/**
+ * Counts the places that a key holds in all processes. A lease counts twice during its renewal. While the store has
+ * failed, only this process's leases count.
+ *
+ * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_TOO_LONG (`key`).
+ */
+RATELIMIT_API
+RATELIMIT_MUST_USE
+ratelimit_status ratelimit_in_flight(const ratelimit_concurrency *jobs,
+                                     const ratelimit_key *key,
+                                     uint32_t *count);
+
+/**
+ * Frees a concurrency limit or a view. No other call may use it concurrently or afterwards. Its leases stay valid until
+ * they are released. NULL is allowed and does nothing.
+ *
+ * Always returns RATELIMIT_OK.
+ */
+RATELIMIT_API ratelimit_status ratelimit_concurrency_free(ratelimit_concurrency *jobs);
 
 /* ---- Statistics and maintenance ---- */
 

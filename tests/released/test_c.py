@@ -10,7 +10,14 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
-RELEASES = [HERE / "c", HERE / "c/sharing", HERE / "c/quotas", HERE / "c/usage", HERE / "c/open"]
+RELEASES = [
+    HERE / "c",
+    HERE / "c/sharing",
+    HERE / "c/quotas",
+    HERE / "c/usage",
+    HERE / "c/open",
+    HERE / "c/concurrency",
+]
 FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic", "-Wno-deprecated-declarations"]
 LIBRARY, SONAME = "libratelimit.so", "libratelimit.so.0"
 if sys.platform == "darwin":

@@ -41,6 +41,11 @@ pub(crate) enum Failure {
     NotText {
         field: &'static str,
     },
+    /// A number that has no `Field` in core.
+    OutOfRange {
+        field: &'static str,
+        text: Box<str>,
+    },
     Wait(WaitError),
     /// A limiter with a store cannot be saved or restored.
     NotInMemory,
@@ -74,7 +79,7 @@ impl Failure {
     pub(crate) fn status(&self) -> ratelimit_status {
         use ratelimit_status::*;
         match self {
-            Failure::Core(Error::OutOfRange { .. }) => RATELIMIT_OUT_OF_RANGE,
+            Failure::Core(Error::OutOfRange { .. }) | Failure::OutOfRange { .. } => RATELIMIT_OUT_OF_RANGE,
             Failure::Core(Error::NotWholeMilliseconds { .. }) => RATELIMIT_NOT_WHOLE_MILLISECONDS,
             Failure::Core(Error::BucketTooLarge { .. }) => RATELIMIT_BUCKET_TOO_LARGE,
             Failure::Core(Error::SlidingLogTooLong { .. }) => RATELIMIT_SLIDING_LOG_TOO_LONG,
@@ -116,6 +121,7 @@ impl Failure {
             | Failure::Unknown { field, .. }
             | Failure::TooLong { field, .. }
             | Failure::Size { field, .. }
+            | Failure::OutOfRange { field, .. }
             | Failure::NotText { field } => field,
             Failure::Open(error) if matches!(**error, OpenError::EmptyName) => "name",
             Failure::Open(error) if matches!(**error, OpenError::Address(_)) => "config.store",
@@ -167,7 +173,7 @@ impl fmt::Display for Failure {
                 f.write_str("config has several of path, store, increment and cluster; set one of them")
             }
             Failure::Unsupported(text) => f.write_str(text),
-            Failure::Option(text) | Failure::NotReady(text) => f.write_str(text),
+            Failure::Option(text) | Failure::NotReady(text) | Failure::OutOfRange { text, .. } => f.write_str(text),
             Failure::NoThread => {
                 f.write_str("cannot start a thread for the call; try again, or use the blocking function")
             }

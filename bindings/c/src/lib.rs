@@ -25,6 +25,8 @@ mod usage;
 
 mod all;
 
+mod concurrency;
+
 mod housekeeping;
 
 mod saved;
@@ -75,6 +77,7 @@ pub use cluster::{
     ratelimit_cluster, ratelimit_cluster_config, ratelimit_cluster_free, ratelimit_cluster_join,
     ratelimit_cluster_leave, ratelimit_cluster_leave_all,
 };
+pub use concurrency::*;
 pub use config::{RATELIMIT_DEFAULT_MAX_IDENTITIES, ratelimit_config, ratelimit_on_store_error};
 pub use decision::{
     RATELIMIT_NEVER, ratelimit_decided_by, ratelimit_decider, ratelimit_decision, ratelimit_is_blocked,

@@ -19,6 +19,7 @@
 
 #include "calls.h"
 #include "descriptors.h"
+#include "leases.h"
 
 static void expect_faults_to_be_handled(void *unused) {
   sigset_t blocked;
@@ -313,6 +314,7 @@ static const struct {
   void (*run)(void);
 } rows[] = {
     ROW(becomes_a_daemon),
+    ROW(forks_with_a_lease),
     ROW(closes_descriptors_without_a_fork),
     ROW(closes_descriptors_and_replaces_the_file),
     ROW(closes_descriptors_and_loses_the_directory),
