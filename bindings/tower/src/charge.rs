@@ -73,7 +73,7 @@ pub(crate) async fn decide_async(
 
 /// Works out whether the request is denied. `decision` is `None` if the limit was not checked.
 #[inline(always)]
-fn follow(
+pub(crate) fn follow(
     settings: &Arc<Settings>,
     picked: Picked,
     key: Option<RequestKey>,
@@ -183,6 +183,9 @@ impl Charge {
         };
         if self.attached.settings.refunds(outcome) {
             match (limited, outcome) {
+                // The response body releases the lease.
+                #[cfg(feature = "shared")]
+                (Chosen::Concurrency(_), _) => {}
                 // A cost of 0 is in range.
                 (Chosen::Memory(limited), Outcome::RefusedWithin) => _ = limited.limiter().settle(key, decision, 0),
                 (Chosen::Memory(limited), _) => _ = limited.limiter().refund(key, decision),

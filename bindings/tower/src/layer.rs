@@ -34,7 +34,7 @@ use tower_layer::Layer;
 /// # Ok::<(), ratelimit_core::Error>(())
 /// ```
 #[derive(Clone)]
-pub struct RateLimitLayer(Arc<Settings>);
+pub struct RateLimitLayer(pub(crate) Arc<Settings>);
 
 impl RateLimitLayer {
     /// Creates a layer backed by an in-memory limiter.
@@ -94,7 +94,7 @@ impl RateLimitLayer {
         RateLimitLayer::with(Limit::Chosen(Arc::new(choose)), key)
     }
 
-    fn with(limit: Limit, key: KeyFrom) -> RateLimitLayer {
+    pub(crate) fn with(limit: Limit, key: KeyFrom) -> RateLimitLayer {
         RateLimitLayer(Arc::new(Settings::new(limit, key)))
     }
 

@@ -39,6 +39,8 @@
 mod attached;
 mod body;
 mod charge;
+#[cfg(feature = "shared")]
+mod concurrency;
 mod dry_run;
 mod fields;
 mod key;
@@ -54,6 +56,8 @@ mod warning;
 
 pub use attached::decisions;
 pub use body::RefusalBody;
+#[cfg(feature = "shared")]
+pub use concurrency::{ConcurrencyLayer, ConcurrencyLimited, ConcurrencyService, LeasedBody};
 pub use key::{BoxFuture, KeyFrom, RequestKey};
 pub use layer::RateLimitLayer;
 pub use limited::Limited;

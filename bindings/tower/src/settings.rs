@@ -1,5 +1,7 @@
 //! What the options of a layer mean for a request.
 
+#[cfg(feature = "shared")]
+use crate::concurrency::ConcurrencyLimited;
 use crate::dry_run::DryRun;
 use crate::key::{KeyFrom, RequestKey};
 use crate::limited::Limited;
@@ -55,6 +57,8 @@ pub(crate) struct Settings {
 pub(crate) enum Limit {
     One(Limited),
     Shared(SharedLimited),
+    #[cfg(feature = "shared")]
+    Concurrency(ConcurrencyLimited),
     Chosen(Arc<Choose>),
 }
 
@@ -66,6 +70,8 @@ pub(crate) enum Picked {
     None,
     Memory(Limited),
     Shared(SharedLimited),
+    #[cfg(feature = "shared")]
+    Concurrency(ConcurrencyLimited),
 }
 
 /// The limit of a request.
@@ -73,6 +79,8 @@ pub(crate) enum Picked {
 pub(crate) enum Chosen<'a> {
     Memory(&'a Limited),
     Shared(&'a SharedLimited),
+    #[cfg(feature = "shared")]
+    Concurrency(&'a ConcurrencyLimited),
 }
 
 impl<'a> Chosen<'a> {
@@ -80,6 +88,8 @@ impl<'a> Chosen<'a> {
         match self {
             Chosen::Memory(limited) => limited.terms(),
             Chosen::Shared(limited) => limited.terms(),
+            #[cfg(feature = "shared")]
+            Chosen::Concurrency(limited) => &limited.0.terms,
         }
     }
 
@@ -88,6 +98,8 @@ impl<'a> Chosen<'a> {
         let names = match self {
             Chosen::Memory(limited) => limited.names(),
             Chosen::Shared(limited) => limited.names(),
+            #[cfg(feature = "shared")]
+            Chosen::Concurrency(limited) => &limited.0.options.names,
         };
         names.get(decision.map_or(0, |decision| decision.policy.into())).map_or("default", String::as_str)
     }
@@ -97,6 +109,8 @@ impl<'a> Chosen<'a> {
         match (self.member(), other.member(), self, other) {
             (Some(own), Some(its), ..) => own.shares_counts_with(&its),
             (.., Chosen::Shared(own), Chosen::Shared(its)) => own.has_same_origin(its),
+            #[cfg(feature = "shared")]
+            (.., Chosen::Concurrency(own), Chosen::Concurrency(its)) => Arc::ptr_eq(&own.0, &its.0),
             _ => false,
         }
     }
@@ -105,6 +119,8 @@ impl<'a> Chosen<'a> {
         match self {
             Chosen::Memory(limited) => Some(limited.member()),
             Chosen::Shared(limited) => limited.member(),
+            #[cfg(feature = "shared")]
+            Chosen::Concurrency(limited) => limited.member(),
         }
     }
 }
@@ -127,6 +143,8 @@ impl Settings {
             || match &limit {
                 Limit::One(_) => false,
                 Limit::Shared(limited) => !limited.is_in_memory(),
+                #[cfg(feature = "shared")]
+                Limit::Concurrency(_) => true,
                 Limit::Chosen(_) => true,
             };
         Settings {
@@ -240,6 +258,10 @@ impl Settings {
         match (picked, &self.limit) {
             (Picked::Memory(limited), _) | (Picked::None, Limit::One(limited)) => Some(Chosen::Memory(limited)),
             (Picked::Shared(limited), _) | (Picked::None, Limit::Shared(limited)) => Some(Chosen::Shared(limited)),
+            #[cfg(feature = "shared")]
+            (Picked::Concurrency(limited), _) | (Picked::None, Limit::Concurrency(limited)) => {
+                Some(Chosen::Concurrency(limited))
+            }
             (Picked::None, Limit::Chosen(_)) => None,
         }
     }

@@ -7,6 +7,7 @@
 #![allow(deprecated, unused_must_use, reason = "users get a warning, and their program still compiles")]
 
 mod calendars;
+mod concurrency;
 mod conversions;
 mod core_crate;
 mod custom_store;

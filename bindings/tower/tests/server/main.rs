@@ -1,5 +1,6 @@
 //! The layer before real servers, over sockets.
 
+mod concurrency;
 mod keys;
 mod limits;
 mod nesting;

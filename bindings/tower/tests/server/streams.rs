@@ -36,7 +36,7 @@ async fn an_answer_to_head_has_its_length_and_no_body_refused_or_not() {
 }
 
 /// A body whose chunks come when they are sent.
-struct Chunks(mpsc::Receiver<Bytes>);
+pub(crate) struct Chunks(pub(crate) mpsc::Receiver<Bytes>);
 
 impl http_body::Body for Chunks {
     type Data = Bytes;

@@ -1,0 +1,81 @@
+//! The service, which acquires a place for each request and passes it on to the response body.
+
+use super::{ConcurrencyLayer, LeasedBody};
+use crate::attached::Attached;
+use crate::body::RefusalBody;
+use crate::charge::{Charge, denial_response, error_response, follow, skip};
+use crate::key::BoxFuture;
+use crate::settings::{Chosen, Picked, Settings};
+use http::request::Parts;
+use http::{Request, Response};
+use ratelimit_any::{AcquireError, Lease};
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use tower_service::Service;
+
+/// A service with a limit on its requests in flight, created by [`ConcurrencyLayer`].
+#[derive(Clone, Debug)]
+pub struct ConcurrencyService<S> {
+    pub(super) inner: S,
+    pub(super) layer: ConcurrencyLayer,
+}
+
+impl<S, A, B> Service<Request<A>> for ConcurrencyService<S>
+where
+    S: Service<Request<A>, Response = Response<B>> + Clone + Send + 'static,
+    S::Future: Send,
+    A: Send + 'static,
+    B: RefusalBody,
+{
+    type Response = Response<LeasedBody<B>>;
+    type Error = S::Error;
+    type Future = BoxFuture<'static, Result<Self::Response, S::Error>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
+        self.inner.poll_ready(context)
+    }
+
+    fn call(&mut self, request: Request<A>) -> Self::Future {
+        // Move the service that was polled ready into the future. Its clone is not ready yet.
+        let clone = self.clone();
+        let ConcurrencyService { mut inner, layer } = std::mem::replace(self, clone);
+        Box::pin(async move {
+            let (mut parts, body) = request.into_parts();
+            let outer = Attached::outer(&mut parts.extensions);
+            let Some((charge, lease)) = acquire(layer.settings(), &parts, outer.clone()).await else {
+                return Ok(error_response(layer.settings(), outer));
+            };
+            if charge.is_denied {
+                return Ok(denial_response(&charge, &parts));
+            }
+            parts.extensions.insert(charge.attached.clone());
+            // A disconnect drops this future: first the handler, then the lease.
+            let mut response = inner.call(Request::from_parts(parts, body)).await?;
+            charge.settle(&mut response);
+            Ok(response.map(|body| LeasedBody::new(body, lease)))
+        })
+    }
+}
+
+/// Decides a request. Returns `None` after an error, such as that of a callback that chooses the limit.
+async fn acquire(
+    settings: &Arc<Settings>,
+    parts: &Parts,
+    outer: Option<Arc<Attached>>,
+) -> Option<(Charge, Option<Lease>)> {
+    let skips = settings.skips(parts);
+    let picked = if skips { Picked::None } else { settings.pick(parts)? };
+    let Some(Chosen::Concurrency(limited)) = settings.picked(&picked).filter(|_| !skips) else {
+        return Some((skip(settings, picked, outer), None));
+    };
+    let key = settings.key_async(parts).await;
+    let (decision, lease) = match &key {
+        None => (None, None),
+        Some(key) => match limited.0.jobs.try_acquire(key).await {
+            Ok(lease) => (Some(*lease.decision()), Some(lease)),
+            Err(AcquireError::Denied(denial)) => (Some(denial), None),
+            Err(_) => return None,
+        },
+    };
+    Some((follow(settings, picked, key, decision, Some(parts), outer), lease))
+}
