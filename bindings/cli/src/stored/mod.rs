@@ -5,6 +5,8 @@
 #[cfg(all(feature = "stores", not(target_family = "wasm")))]
 mod choice;
 #[cfg(all(feature = "stores", not(target_family = "wasm")))]
+mod leases;
+#[cfg(all(feature = "stores", not(target_family = "wasm")))]
 mod limits;
 #[cfg(all(feature = "stores", not(target_family = "wasm")))]
 mod list;
@@ -114,7 +116,8 @@ pub(crate) struct LimiterArgs {
     /// Print the result as JSON
     ///
     /// For show and reset, the array usage has policy (an index), limit, used, remaining, reset_after_ms and blocked
-    /// for each policy. blocked_until_ms is the Unix time at which a block ends, or null.
+    /// for each policy. blocked_until_ms is the Unix time at which a block ends, or null. The usage of a concurrency limit
+    /// has only policy, used and blocked.
     ///
     /// list prints the counts in_use and blocked, and the array keys. Each item has key (a string, an array of parts,
     /// or null for a long key), sha256 (for a long key), blocked and usage. Bytes that are not UTF-8 become U+FFFD.

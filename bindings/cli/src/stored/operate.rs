@@ -1,6 +1,7 @@
 //! Runs the operation and formats the result. There is no fallback: a store failure is an error.
 
 use super::choice::{Choice, Evidence};
+use super::leases;
 use super::list::list;
 use super::location::{DEADLINE_MS, Location};
 use super::{KeyArgs, KeyCommand, LimiterArgs, WriteArgs};
@@ -9,6 +10,7 @@ use crate::calendar;
 use crate::failure::Failure;
 use crate::text::{grouped, printable, span};
 use ratelimit_any::{AsKey, Decision, Handle, Key, KeyRef, Kind, Policy, Usage};
+use ratelimit_core::concurrency::lease_ms_of;
 use ratelimit_core::driver::{Operation, Reply};
 use serde_json::{Value, json};
 use std::io::{Write, stderr};
@@ -56,8 +58,13 @@ fn operate(command: &KeyCommand, args: &KeyArgs, handle: &Handle, evidence: &Evi
         Evidence::Ambiguous(choices) => warn(choices),
         Evidence::None | Evidence::Unreadable(_) => {}
     }
+    let has_leases = lease_ms_of(handle.policies()).is_some();
+    if has_leases && let KeyCommand::Show(_) = command {
+        return Ok(leases::shown(&title, &decision, &usage[0], json));
+    }
     if let KeyCommand::Reset(_) = command {
         return Ok(match ask(handle, Operation::Reset(key))?.count() > 0 {
+            was_stored if has_leases => leases::erased(&title, was_stored, &usage[0], json),
             was_stored if json => format!("{}\n", json!({ "was_stored": was_stored, "usage": usage_json(&usage) })),
             true => format!("{title}: reset\n{}", erased(handle.policies(), &usage)),
             false => format!("{title}: not stored\n{}", hint(args)),

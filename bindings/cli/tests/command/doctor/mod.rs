@@ -7,6 +7,7 @@ mod catalog;
 #[cfg(target_os = "linux")]
 mod directory;
 mod key;
+mod leases;
 mod redis;
 
 use serde_json::Value;
