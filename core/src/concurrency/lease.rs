@@ -16,7 +16,6 @@ pub struct Lease {
     key: OwnedKey,
     epoch: u64,
     decision: Decision,
-    sent_ms: u64,
     /// `None` if the store needs no grants.
     claim: Option<Arc<Claim>>,
     is_released: bool,
@@ -28,6 +27,7 @@ pub(super) struct Claim {
     pub(super) key: OwnedKey,
     pub(super) id: u64,
     epoch: u64,
+    sent_ms: u64,
     /// Locked before a schedule, and never during a request, which can run the user's warning callback.
     pub(super) state: Lock<ClaimState>,
 }
@@ -63,17 +63,9 @@ impl Lease {
             let due_ms = sent_ms + next_renewal_ms(places.lease_ms, grant.is_some());
             let state = Lock::new(ClaimState { grant, due_ms, ..ClaimState::default() });
             let (_, id) = places.ledger.next_turn(0);
-            Arc::new(Claim { places: Arc::clone(places), key: OwnedKey::new(key), id, epoch, state })
+            Arc::new(Claim { places: Arc::clone(places), key: OwnedKey::new(key), id, epoch, sent_ms, state })
         });
-        Lease {
-            places: Arc::clone(places),
-            key: OwnedKey::new(key),
-            epoch,
-            decision,
-            sent_ms,
-            claim,
-            is_released: false,
-        }
+        Lease { places: Arc::clone(places), key: OwnedKey::new(key), epoch, decision, claim, is_released: false }
     }
 
     pub fn decision(&self) -> &Decision {
@@ -105,8 +97,11 @@ impl Lease {
             mem::forget((self.claim.take(), Arc::clone(&self.places)));
             return Call::done(());
         }
-        if self.decision.remaining == 0 && self.decision.decided_by == DecidedBy::Store {
-            self.places.yield_place(self.key.as_key(), self.sent_ms);
+        if let Some(claim) = &self.claim
+            && self.decision.remaining == 0
+            && self.decision.decided_by == DecidedBy::Store
+        {
+            self.places.yield_place(self.key.as_key(), claim.sent_ms);
         }
         let call = self.claim.take().map_or(Call::done(()), Release::start);
         self.places.ledger.remove(self.key.as_key(), self.epoch);
