@@ -1,4 +1,4 @@
-//! A check in memory, beside governor as it comes, without a timestamp counter, and tuned.
+//! A check in memory, beside governor as it comes, without a timestamp counter, and tuned. Also a lease beside a check.
 
 use crate::Outcome;
 use crate::keys::Keys;
@@ -8,6 +8,7 @@ use governor::clock::{Clock, DefaultClock, MonotonicClock, QuantaUpkeepClock};
 use governor::middleware::NoOpMiddleware;
 use governor::state::keyed::DashMapStateStore;
 use governor::{Quota, RateLimiter};
+use ratelimit_any::Options;
 use ratelimit_core::Policy;
 use std::hash::{BuildHasher, RandomState};
 use std::hint::black_box;
@@ -42,6 +43,7 @@ pub(crate) fn run() -> Outcome {
     compare("Rust", "governor without TSC", usual, without_counter)?;
     compare("Rust", "governor, tuned", usual, tuned())?;
     compare("Rust, two threads, one key", "governor, tuned", Load { keys: 1, threads: 2, ..usual }, tuned())?;
+    compare_leases(usual)?;
     // This is last, because a million keys leave memory in pieces.
     compare("Rust, a million keys", "governor, tuned", Load { keys: 1_000_000, ..usual }, tuned())
 }
@@ -58,20 +60,36 @@ where
 }
 
 fn compare(what: &str, beside: &str, load: Load, theirs: impl Fn(&'static str) -> bool + Sync) -> Outcome {
-    if !is_wanted(what, beside) {
-        return Ok(());
-    }
     let limiter = limiter(load.policy.clone(), load.keys)?;
-    let ours = |key| limiter.check(key).is_allowed();
+    measure(what, beside, load, |key| limiter.check(key).is_allowed(), theirs);
+    Ok(())
+}
+
+fn compare_leases(load: Load) -> Outcome {
+    let (jobs, limiter) = (Options::new().open_concurrency(5, None)?, limiter(load.policy.clone(), load.keys)?);
+    let acquire_and_release = |key| jobs.try_acquire(key).wait().is_ok();
+    measure("Rust, acquire and release", "our check", load, acquire_and_release, |key| limiter.check(key).is_allowed());
+    Ok(())
+}
+
+fn measure(
+    what: &str,
+    beside: &str,
+    load: Load,
+    ours: impl Fn(&'static str) -> bool + Sync,
+    theirs: impl Fn(&'static str) -> bool + Sync,
+) {
+    if !is_wanted(what, beside) {
+        return;
+    }
     Keys::new(load.keys).each(|key| assert!(ours(key) && theirs(key)));
     let (keys, passes) = (Keys::shuffled(load.keys), CALLS_IN_TURN.div_ceil(load.keys));
     let calls = load.threads * passes * load.keys;
     let sides: [&dyn Fn(); 2] =
-        [&|| turn(load.threads, passes, keys, ours), &|| turn(load.threads, passes, keys, &theirs)];
+        [&|| turn(load.threads, passes, keys, &ours), &|| turn(load.threads, passes, keys, &theirs)];
     for [ours, theirs] in alternate(CALLS / calls, calls, sides) {
         report(what, beside, "s", ours, Some(theirs));
     }
-    Ok(())
 }
 
 fn turn(threads: u32, passes: u32, keys: Keys, check: impl Fn(&'static str) -> bool + Sync) {
