@@ -131,6 +131,7 @@ test-no-std: ## The core crate without the standard library
 test-loom: ## Every interleaving of two threads in the key table, with loom
 test-cluster: ## The cluster example: a rolling restart of real servers
 test-deploys: ## The stores while their clocks jump, and the runbook
+test-leases: ## Python, Node.js and C workers share a concurrency limit, while some are killed
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
 
 ##@ Other systems, tested on x86-64 Linux before a release

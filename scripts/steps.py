@@ -261,6 +261,9 @@ REST = {
         # Each clock step also advances a cluster's timeouts, so a leader that waits for a CPU can be replaced.
         runs_alone=True,
     ),
+    "test-leases": over_c(
+        NO_EXTRA_CAS + '"$BIN/python" tests/leases/run.py $ARGS', "cc redis-server postgresql", "build-wheel build-npm"
+    ),
     "test-cluster-model": Step('"$RATELIMIT_BUILT/cluster-model" all', "build-examples"),
     "test-wasi": Step(
         f"export COMMAND_BUILD=wasm; {node_test('packaging/command.test.mjs')}", "build-npm-archives build-wasi"
@@ -342,7 +345,7 @@ CHECK = {
         f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
         "$BIN/ruff" format --check --quiet scripts site benches tests
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
-        "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys
+        "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys tests/leases
         MYPYPATH=python:scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" \
             tests/platforms/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}

@@ -1,0 +1,126 @@
+"""Python, Node.js and C workers share the places of one concurrency limit, while some are killed: `run.py [STORE...]`.
+
+A worker takes `URL PLACES LEASE_MS`, prints `ready`, and then loops: it acquires a place, prints `running`, reads a
+line and releases. It exits at the end of its input. So this process knows which jobs run without comparing clocks.
+Workers fail closed, because the local fallback may exceed the limit if a busy machine delays the store.
+"""
+
+import os
+import random
+import select
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+from subprocess import PIPE
+
+import ratelimit
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import postgres
+import redis_server
+
+HERE = Path(__file__).resolve().parent
+NPM_PROJECT = HERE.parents[1] / "node/test"
+PREFIX = Path(os.environ["RATELIMIT_PREFIX"])
+C_WORKER = f"{os.environ['CARGO_TARGET_DIR']}/lease-worker"
+COMMANDS = {"Python": [sys.executable, f"{HERE}/worker.py"], "Node.js": ["node", f"{HERE}/worker.mjs"], "C": [C_WORKER]}
+STORES: dict[str, Callable[[ExitStack], str]] = {
+    "redis": lambda stack: stack.enter_context(redis_server.running()).url,
+    "file": lambda stack: f"file://{stack.enter_context(tempfile.TemporaryDirectory())}/limits",
+    "postgres": lambda stack: stack.enter_context(postgres.running("fsync=off")).url,
+}
+PLACES = 5
+LEASE_MS = 1500
+
+
+class Worker:
+    def __init__(self, language: str, url: str, stack: ExitStack) -> None:
+        command = [*COMMANDS[language], url, str(PLACES), str(LEASE_MS)]
+        process = stack.enter_context(subprocess.Popen(command, cwd=NPM_PROJECT, stdin=PIPE, stdout=PIPE, bufsize=0))
+        stack.callback(process.kill)
+        assert process.stdin and process.stdout
+        self.language, self.process, self.input, self.output = language, process, process.stdin, process.stdout
+        self.is_ready = self.has_run = False
+        self.job_ends_s: float | None = None
+
+    def fileno(self) -> int:
+        return self.output.fileno()
+
+    def read(self) -> None:
+        line = self.output.readline()
+        assert line, f"a {self.language} worker has exited"
+        self.is_ready = True
+        if line == b"running\n":
+            self.has_run, self.job_ends_s = True, time.monotonic() + random.uniform(0.2, 0.5)
+
+    def end_job_if_due(self) -> None:
+        if self.job_ends_s is not None and time.monotonic() >= self.job_ends_s:
+            self.job_ends_s = None
+            self.input.write(b"\n")
+
+
+def running(workers: list[Worker]) -> list[Worker]:
+    return [worker for worker in workers if worker.job_ends_s is not None]
+
+
+def watch(workers: list[Worker], goal: str, is_reached: Callable[[], bool], *, ends_jobs: bool = False) -> None:
+    give_up_s = time.monotonic() + 60
+    while not is_reached():
+        assert time.monotonic() < give_up_s, f"not within a minute: {goal}"
+        for worker in select.select(workers, [], [], 0.01)[0]:
+            worker.read()
+        assert len(running(workers)) <= PLACES, f"too many jobs run, before {goal}"
+        for worker in workers if ends_jobs else []:
+            worker.end_job_if_due()
+
+
+def fill(workers: list[Worker]) -> None:
+    watch(workers, "all workers are ready", lambda: all(worker.is_ready for worker in workers))
+    watch(workers, "all places are used", lambda: len(running(workers)) == PLACES)
+
+
+def run_long_jobs_then_take_turns(workers: list[Worker]) -> None:
+    fill(workers)
+    end_s = time.monotonic() + 1.5 * LEASE_MS / 1000
+    watch(workers, "jobs outlast their lease", lambda: time.monotonic() > end_s)
+    watch(workers, "every worker gets a place", lambda: all(worker.has_run for worker in workers), ends_jobs=True)
+
+
+def share(store: str) -> None:
+    with ExitStack() as stack:
+        url = STORES[store](stack)
+        workers = [Worker(language, url, stack) for language in 2 * list(COMMANDS)]
+        run_long_jobs_then_take_turns(workers)
+
+        fill(workers)
+        for language in COMMANDS:
+            killed = next(worker for worker in running(workers) if worker.language == language)
+            killed.process.kill()
+            workers[workers.index(killed)] = Worker(language, url, stack)
+        run_long_jobs_then_take_turns(workers)
+
+        for worker in workers:
+            worker.input.close()
+        assert [worker.process.wait(60) for worker in workers] == [0] * len(workers)
+        jobs = ratelimit.Concurrency(PLACES, name="jobs", store=url, lease_ms=LEASE_MS, deadline_ms=60_000)
+        # Without a timeout, so a place that was left to expire fails the test.
+        for _ in range(PLACES):
+            stack.enter_context(jobs.hold("ada"))
+    print(f"{store}: ok", flush=True)
+
+
+def main() -> None:
+    library = [f"-I{PREFIX}/include", f"-L{PREFIX}/lib", "-lratelimit", f"-Wl,-rpath,{PREFIX}/lib"]
+    subprocess.run(["cc", "-Wall", "-Wextra", "-Werror", f"{HERE}/worker.c", *library, "-o", C_WORKER], check=True)
+    with ThreadPoolExecutor(len(STORES)) as pool:
+        passed = len(list(pool.map(share, sys.argv[1:] or STORES)))
+    print(f"leases: {passed} passed, 0 failed")
+
+
+if __name__ == "__main__":
+    main()
