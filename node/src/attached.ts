@@ -1,3 +1,4 @@
+import type { Places } from "./concurrency/places.js";
 import type { Weak } from "./weak.js";
 
 /** What reopens the counters of a shared limiter. A store object is held weakly, because it may refer to the limiter. */
@@ -9,10 +10,14 @@ export type Registered = Weak<{ clear?(): unknown }> & { place?: Place | undefin
  * Middleware state for `disableLimits` and `clearLimits`. It lives outside `web/`, because a program can load that
  * directory twice: by `import` and by `require`.
  */
-export const attached = {
+export const attached: {
   /** How many calls of `disableLimits` are in effect. */
-  disabled: 0,
-  limiters: new Set<Registered>(),
+  disabled: number;
+  /** Whether one of them has `everything`. */
+  isAllDisabled?: boolean;
+  readonly limiters: Set<Registered>;
   /** The shared limiters among them that were collected since the last `clearLimits`. */
-  dropped: new Map<string, Place>(),
-};
+  readonly dropped: Map<string, Place>;
+  /** The concurrency limits in memory, with or without middleware. */
+  places?: Set<Weak<Places>>;
+} = { disabled: 0, limiters: new Set(), dropped: new Map() };

@@ -19,6 +19,7 @@ export interface Hot {
   peek(key: KeyPart): void;
   remaining(key: KeyPart): void;
   consume(key: KeyPart): void;
+  concurrency(key: KeyPart): void;
   checkMany(keys: readonly KeyPart[]): void;
   poll(): void;
   events(): void;

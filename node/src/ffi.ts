@@ -42,3 +42,25 @@ export const CONTINUED = 6;
 export const PART_DENIED = 7;
 /** Outcome: the call is pending. */
 export const SLEEPS = 8;
+/** The slot of a concurrency limit's operation. */
+export const OPERATION = 10;
+/** The slot of that limit's ID; 0 for a stand-in, which is not cached. */
+export const PLACES = 11;
+/** The slot of a lease's ID. */
+export const LEASE = 12;
+/** Operation: take a place. */
+export const ACQUIRE = 0;
+/** Operation: count the leases of a key. */
+export const IN_FLIGHT = 1;
+/** Operation: invalidate all leases. */
+export const CLEAR = 2;
+/** Operation: cancel the waiting calls. */
+export const CLOSE = 3;
+/** Operation: forget the limit. */
+export const FREE = 4;
+/** Operation: renew a lease with the others of its limit. */
+export const RENEW = 5;
+/** Operation: renew only this lease, until its release. */
+export const RENEW_ALONE = 6;
+/** Operation: release a lease. */
+export const RELEASE = 7;

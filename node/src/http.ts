@@ -93,22 +93,25 @@ export function headerKey(lines: Lines): string | Uint8Array | null {
   }
 }
 
+/** The engine's `makeTerms`, or its counterpart for a concurrency limit. */
+type CreateTerms = (policies: Float64Array, names: Uint8Array, fields: string, saturatedStatus: number) => number;
+
 const collected = /* @__PURE__ */ finalizer<number>((terms) => engine.freeTerms(terms));
 
 /** Creates a limit's response settings (its terms), and returns their ID. They are freed when `owner` is collected. */
-export function termsOf(owner: object, policies: readonly Policy[], options: TermsOptions): number {
-  const terms = makeTerms(policies, options);
+export function termsOf(owner: object, policies: readonly Policy[], options: TermsOptions, create?: CreateTerms): number {
+  const terms = makeTerms(policies, options, create);
   collected?.register(owner, terms);
   return terms;
 }
 
 /** Creates the response settings (terms) for a limiter with these policies, and returns their ID. */
-export function makeTerms(policies: readonly Policy[], options: TermsOptions): number {
+export function makeTerms(policies: readonly Policy[], options: TermsOptions, create: CreateTerms = withHttp().makeTerms): number {
   checkOptions(options, "names", "fields", "saturatedStatus");
   const { names = [], fields = "standard", saturatedStatus = 429 } = options;
   const list = strings("names", names, 'a list such as ["burst", "daily"]');
   if (typeof fields !== "string") wrongType("fields", fields, '"standard", "legacy" or "off"');
-  const make = () => withHttp().makeTerms(numbersOf(policies), pack(list), fields, +saturatedStatus);
+  const make = () => create(numbersOf(policies), pack(list), fields, +saturatedStatus);
   return asWritten({ saturated_status: ["saturatedStatus", saturatedStatus] }, make);
 }
 

@@ -1,6 +1,9 @@
 export { checkAll, consumeAll, type Decisions, type Part } from "./all.js";
 export { ManualClock, type Clock } from "./clock.js";
 export { Cluster, type ClusterOptions, type ClusterStatus } from "./cluster.js";
+export { concurrency } from "./concurrency/index.js";
+export type { Lease } from "./concurrency/lease.js";
+export type { AcquireOptions, Concurrency, ConcurrencyOptions } from "./concurrency/types.js";
 export type { Decision, Kind } from "./decision.js";
 export type { Details } from "./error.js";
 export type { Held } from "./held.js";

@@ -46,7 +46,7 @@ export interface PacedFetchOptions {
   readonly fetch?: Fetch | undefined;
 }
 
-/** The error of a paced request that got no permits, and so was not sent. */
+/** The error of a paced request that got no permits, or of a job that got no place. Neither was started. */
 export class RateLimited extends Error implements Details {
   /** Always `RateLimited`. */
   override readonly name = "RateLimited";

@@ -123,6 +123,7 @@ export function useWasm(module: WebAssembly.Module | string): void {
     peek: withKey(exports.peek),
     remaining: withKey(exports.remaining),
     consume: withKey(exports.consume),
+    concurrency: withKey(exports.concurrency),
     checkMany: (keys) => checkMany(pack(keys)),
     poll: guard(exports.poll),
     events: guard(exports.events),

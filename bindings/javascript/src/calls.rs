@@ -5,6 +5,7 @@ use crate::failure::{Failure, Result};
 use crate::number::to_f64;
 use crate::slots::{BATCH, CALL, CONTINUED, COUNTED, LENGTH, LISTED, NUMBER, PART_DENIED, SLEEP, SLEEPS, Slots};
 use crate::{clock, decision};
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::task::Waker;
 use ratelimit_any::{CallError, Handle};
@@ -13,6 +14,7 @@ use ratelimit_core::queue::{self, Waiting};
 use ratelimit_core::{Decision, Decisions, Usage};
 
 type CallResult<T> = core::result::Result<T, CallError>;
+type Poll = dyn FnMut(&Waker, &mut Slots) -> Result<f64>;
 
 /// A pending call, by the type of its result.
 pub(crate) enum Work {
@@ -24,6 +26,8 @@ pub(crate) enum Work {
     Usage(Call<CallResult<Vec<Usage>>>),
     /// A wait on an in-memory limiter. Each poll brings its own time, because each thread may have its own clock.
     Wait(Handle, Waiting),
+    /// A call that writes its own outcome, so that its code stays in its part of the WebAssembly module.
+    Erased(Box<Poll>),
 }
 
 impl State {
@@ -63,6 +67,7 @@ impl Work {
             Work::Decision(call) => write_step(call.poll(waker), slots, |made, slots| decision::write(&made, 0, slots)),
             Work::Parts(call) => write_step(call.poll(waker), slots, |parts, slots| write_parts(parts, call, slots)),
             Work::Usage(call) => write_step(call.poll(waker), slots, |all, slots| write_usage(&all, slots)),
+            Work::Erased(poll) => poll(waker, slots),
             Work::Wait(handle, waiting) => {
                 let limiter = handle.memory().ok_or_else(Failure::disposed)?;
                 Ok(match waiting.poll_at(limiter, at_ms.unwrap_or_else(|| limiter.clock().now_ms()), waker)? {
@@ -74,7 +79,7 @@ impl Work {
     }
 }
 
-fn write_step<T>(
+pub(crate) fn write_step<T>(
     step: Step<CallResult<T>>,
     slots: &mut Slots,
     write: impl FnOnce(T, &mut Slots) -> f64,

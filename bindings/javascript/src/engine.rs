@@ -12,6 +12,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::any::Any;
 use core::cell::{RefCell, RefMut};
 use core::fmt;
 use core::task::Waker;
@@ -35,6 +36,7 @@ pub(crate) type Bytes = Box<[u8]>;
 pub struct State {
     /// Declared first, so that calls are dropped before their limiters.
     pub(crate) calls: Registry<(Work, Waker)>,
+    pub(crate) concurrency: Option<Rc<dyn Any>>,
     pub(crate) limiters: Registry<Handle>,
     pub(crate) clients: Registry<Box<ByIp>>,
     pub(crate) terms: Registry<Box<Terms>>,

@@ -4,6 +4,7 @@
 //! A check is inlined into the crate of the WebAssembly module, which is optimized for speed.
 
 use crate::calls::{Work, write_reply};
+pub use crate::concurrency::concurrency;
 use crate::engine::State;
 use crate::failure::{Failure, Result};
 use crate::number::{checked, index, time, timeout, to_f64};
@@ -137,6 +138,6 @@ fn apply(state: &mut State, operation: Operation<KeyRef<'_>>, slots: &mut Slots)
 
 type OnKey<'a> = dyn FnMut(KeyRef<'_>, &mut Slots) -> Result<f64> + 'a;
 
-fn with_key(bytes: &[u8], slots: &mut Slots, run: &mut OnKey<'_>) -> Result<f64> {
+pub(crate) fn with_key(bytes: &[u8], slots: &mut Slots, run: &mut OnKey<'_>) -> Result<f64> {
     if slots[IS_LIST] == 0.0 { run(KeyRef::plain(bytes), slots) } else { run(pack::key(bytes, true)?.as_key(), slots) }
 }

@@ -64,6 +64,15 @@ impl Engine {
         Ok(self.state().terms.add(|_| Box::new(terms)))
     }
 
+    /// Creates the response settings of a concurrency limit.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn lease_terms(&self, limit: u32, names: &[u8], fields: String, saturated_status: f64) -> Result<u32> {
+        let (names, fields) = (texts(names)?, fields.parse()?);
+        let saturated_status = whole(Field::SaturatedStatus, saturated_status)?;
+        let terms = Terms::concurrency(limit, &TermsOptions { names, fields, saturated_status })?;
+        Ok(self.state().terms.add(|_| Box::new(terms)))
+    }
+
     /// Frees response settings.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn free_terms(&self, terms: u32) {

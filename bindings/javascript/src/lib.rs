@@ -21,6 +21,7 @@ mod engine;
 
 mod calls;
 mod clock;
+mod concurrency;
 mod decision;
 mod failure;
 #[cfg(test)]

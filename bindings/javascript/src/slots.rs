@@ -60,4 +60,27 @@ constants! {
     pub(crate) const PART_DENIED: f64 = 7.0;
     /// Outcome: the call is pending.
     pub(crate) const SLEEPS: f64 = 8.0;
+
+    /// The slot of a concurrency limit's operation.
+    pub(crate) const OPERATION: usize = 10;
+    /// The slot of that limit's ID; 0 for a stand-in, which is not cached.
+    pub(crate) const PLACES: usize = 11;
+    /// The slot of a lease's ID.
+    pub(crate) const LEASE: usize = 12;
+    /// Operation: take a place.
+    pub(crate) const ACQUIRE: u32 = 0;
+    /// Operation: count the leases of a key.
+    pub(crate) const IN_FLIGHT: u32 = 1;
+    /// Operation: invalidate all leases.
+    pub(crate) const CLEAR: u32 = 2;
+    /// Operation: cancel the waiting calls.
+    pub(crate) const CLOSE: u32 = 3;
+    /// Operation: forget the limit.
+    pub(crate) const FREE: u32 = 4;
+    /// Operation: renew a lease with the others of its limit.
+    pub(crate) const RENEW: u32 = 5;
+    /// Operation: renew only this lease, until its release.
+    pub(crate) const RENEW_ALONE: u32 = 6;
+    /// Operation: release a lease.
+    pub(crate) const RELEASE: u32 = 7;
 }

@@ -49,11 +49,12 @@ macro_rules! callback {
     }};
 }
 
-const CALLBACKS: [(&CStr, Callback); 8] = [
+const CALLBACKS: [(&CStr, Callback); 9] = [
     (c"check", callback!(hot::check)),
     (c"peek", callback!(hot::peek)),
     (c"remaining", callback!(hot::remaining)),
     (c"consume", callback!(hot::consume)),
+    (c"concurrency", callback!(hot::concurrency)),
     (c"poll", callback!(hot::poll)),
     (c"events", callback!(hot::events)),
     (c"checkMany", check_many),

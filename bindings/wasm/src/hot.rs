@@ -96,6 +96,11 @@ pub fn consume(length: usize) {
 }
 
 #[wasm_bindgen]
+pub fn concurrency(length: usize) {
+    run(length, hot::concurrency);
+}
+
+#[wasm_bindgen]
 pub fn check_many(length: usize) {
     run(length, |state, keys, slots| hot::check_many(state, &unpack(keys)?, slots));
 }

@@ -64,7 +64,7 @@ function wrongEntry(name: string, value: unknown): never {
 export function limitersByName(limiters: Limiters): [name: string, limiters: Measured[]][] {
   return entriesOf(limiters).map(([name, value]) => {
     if (!isMeasured(value) && limitOf(value) === undefined) wrongEntry(name, value);
-    return [name, [...new Set(behind(value).map(originalOf))].filter(isReadable)];
+    return [name, [...new Set(behind(value).map((each) => Object(each).leasesOf ?? originalOf(each)))].filter(isReadable)];
   });
 }
 

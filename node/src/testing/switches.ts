@@ -1,7 +1,7 @@
 // Diverts the calls of all limiters to stand-ins. It replaces two getters, so other programs have no code for it.
 import part from "../../dist/testing.wasm";
 import type { Clock } from "../clock.js";
-import { Counts, calls, drainEvents, engine, load, withStores } from "../internal.js";
+import { attached, Counts, calls, drainEvents, engine, load, withStores } from "../internal.js";
 
 /** One call of a helper that is in effect. Without a clock it disables. */
 interface Switch {
@@ -39,6 +39,7 @@ function apply(changed: Switch): void {
   const [clock, isDisabled] = [clocks.at(-1), clocks.length < switches.size];
   const follows = ({ traits }: Counts) =>
     clock !== undefined && traits.clock === undefined && (traits.store ?? "memory") === "memory";
+  attached.isAllDisabled = isDisabled;
   freeStandIns();
   // A call must leave the sleepers of its clock before that is replaced.
   for (const call of calls) {
@@ -72,5 +73,9 @@ export function turnOn(own: Switch): () => void {
 
 export function clearMemory(sparesOwnClocks: boolean): void {
   withTesting().clearMemory(sparesOwnClocks);
+  for (const reference of attached.places ?? []) {
+    const places = reference.deref();
+    if (!(sparesOwnClocks && places?.counts.traits.clock)) void places?.clear();
+  }
   drainEvents();
 }

@@ -1,4 +1,5 @@
 // Tracks the permits that a request took, across nested middleware.
+import type { RequestLease } from "../concurrency/gate.js";
 import type { Decision } from "../decision.js";
 import type { Header } from "../http.js";
 import type { Key } from "../key.js";
@@ -76,6 +77,8 @@ export class Charges {
   holdMs = 0;
   /** Delays a response of Node.js until a call, which never rejects, has completed. */
   hold: ((call: Promise<unknown>) => void) | undefined;
+  /** Places in concurrency limits. The framework's adapter takes each one out, and must release it. */
+  declare leases?: RequestLease[];
   #isEntered = false;
   /** The charges that a denial has closed, and whose permits are not rolled back yet. */
   #denied: Charge[] | undefined;

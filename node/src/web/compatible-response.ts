@@ -110,8 +110,9 @@ export function draftHeaders(decision: Decision, policy: Policy, { standardHeade
   const counts: Header[] = standardHeaders === "draft-7"
     ? [["ratelimit", `limit=${limit}, remaining=${remaining}, reset=${reset}`]]
     : countHeaders("ratelimit", decision, reset);
-  // Months and years differ in length.
-  const window = /^(month|year)/.test((policy as FixedWindow).period ?? "") ? "" : `;w=${Math.ceil(windowOf(policy) / 1000)}`;
+  // Months and years differ in length, and a concurrency limit has no window.
+  const seconds = Math.ceil(windowOf(policy) / 1000);
+  const window = !seconds || /^(month|year)/.test((policy as FixedWindow).period ?? "") ? "" : `;w=${seconds}`;
   return [["ratelimit-policy", `${limit}${window}`], ...counts];
 }
 

@@ -13,6 +13,7 @@ import { type CompatibleLimit, bySubnet, withDefaults } from "./compatible.js";
 import { type ExpressOptions, decided, translate, unlimited } from "./express-options.js";
 import { holdForRefunds } from "./hold.js";
 import { byIp } from "./key.js";
+import { releaseLater } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { afterEnd, checkTrust, errorOf, node, refundLater, sendDenial, sendOneRetryAfter, setHeaders, unlessResponded } from "./node.js";
 import type { Limit } from "./options.js";
@@ -82,6 +83,7 @@ export function rateLimit(
 
   function proceed(denial: Denial<ExpressOptions> | null, request: Request, response: Response, next: NextFunction): unknown {
     const charges = chargesOf(request);
+    releaseLater(charges, response);
     // Something else, such as a timeout, responded while the limit was being checked.
     if (response.headersSent) {
       charges.rollBack();

@@ -1,4 +1,5 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
+import { finished } from "node:stream";
 import type { Decision } from "../decision.js";
 import { misuse, wrongType } from "../internal.js";
 import { type AttachedLimit, attach, measurable } from "./attach.js";
@@ -6,6 +7,7 @@ import { chargesOf } from "./charges.js";
 import { type CompatibleOptions, isCompatible } from "./compatible.js";
 import { isWindowed, withLimit } from "./fastify-options.js";
 import { holdForRefunds } from "./hold.js";
+import { releaseLater, watchOf } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { namedLimitsOf } from "./named.js";
 import { checkTrust, errorOf, node, refundLater, routeName, unlessResponded } from "./node.js";
@@ -91,6 +93,8 @@ const fastify: Platform<FastifyRequest, FastifyReply> = {
 
 /** Whether any route is exempt. If none is, we skip reading `routeOptions`, which Fastify builds per request. */
 let hasUnlimitedRoutes = false;
+/** Whether any limit can be a concurrency limit. If none can, handlers are not wrapped. */
+let mayHaveLeases = false;
 
 type Attached = AttachedLimit<FastifyRequest, FastifyReply, FastifyOptions>;
 type Done = (error?: Error) => void;
@@ -112,6 +116,7 @@ function hookOf(given: unknown, scope: Scope, route?: string): Hook & { readonly
   if (!HOOKS.includes(name)) wrongType("hook", name, `one of ${HOOKS.join(", ")}`);
   // All scopes of an application have the same server.
   const limit: Attached = attach(fastify, [own, options], inherited(defaults, route ?? ""), namedLimitsOf(scope.server));
+  mayHaveLeases ||= typeof limit.source === "function" || "leaseGate" in limit.source;
 
   function rateLimit(request: FastifyRequest, reply: FastifyReply, done: Done): void {
     const charges = chargesOf(request.raw);
@@ -122,6 +127,7 @@ function hookOf(given: unknown, scope: Scope, route?: string): Hook & { readonly
     if ((hasUnlimitedRoutes || is404) && request.routeOptions.config.rateLimit === false) return done();
     notePassed(request, limit);
     const evaluated = then(limit.evaluate(request, reply), (denial) => {
+      releaseLater(charges, reply.raw, reply);
       // Something else, such as a timeout, responded while the limit was being checked.
       if (reply.sent) return refundLater(charges, reply.raw);
       for (const name of charges.stale) reply.removeHeader(name);
@@ -190,6 +196,35 @@ function limitRoutes(app: FastifyInstance, warn: Warn): void {
     last = { name, hook };
     route[hook.name] = [route[hook.name] ?? [], handlerOf(hook)].flat() as never;
   });
+  app.addHook("onRoute", (route) => {
+    if (mayHaveLeases) route.handler = watched(route.handler);
+  });
+}
+
+/** Makes a request keep its places until its async handler has ended. */
+function watched(handler: RouteOptions["handler"]): RouteOptions["handler"] {
+  const wrapper: typeof handler = function (request, reply) {
+    const watch = watchOf(reply.raw);
+    if (watch === undefined) return handler.call(this, request, reply);
+    // After a disconnect, a handler that returns `reply` resolves too early or never, depending on Fastify's version.
+    let isComplete = true;
+    const { then } = reply;
+    const stuck = new Promise<void>((resolve) => {
+      reply.then = (...given) => {
+        isComplete = false;
+        finished(reply.raw, () => reply.sent || resolve());
+        then.apply(reply, given);
+      };
+    });
+    const result = handler.call(this, request, reply);
+    if (!isPromise(result)) return result;
+    // A thenable, such as a query builder, must run only once.
+    const promise = Promise.resolve(result);
+    void watch.during(Promise.race([promise.catch(() => {}), stuck]), () => isComplete);
+    return promise;
+  };
+  // Tracing plugins report the name.
+  return Object.defineProperty(wrapper, "name", { value: handler.name });
 }
 
 /**

@@ -78,7 +78,9 @@ export function limitHandlers<R extends Request, C>(
       const denial = await limit.evaluate(request, others[0] as C);
       let response: Response;
       try {
-        const result = denial === null ? handler(request, ...others) : deny(request, denial).finally(() => charges.rollBack());
+        const result = denial === null
+          ? (charges.leases?.pop()?.wrap(handler, otherwise) ?? handler)(request, ...others)
+          : deny(request, denial).finally(() => charges.rollBack());
         response = (await result) ?? otherwise?.();
       } catch (error) {
         await charges.pending;

@@ -88,7 +88,7 @@ export function rateLimit(
     const isOutermost = charges.enter();
     const denial = await limit.evaluate(context, undefined);
     try {
-      await (denial === null ? next() : deny(context, next, denial, charges, limit.warn).finally(() => charges.rollBack()));
+      await (denial === null ? (charges.leases?.pop()?.inHono(context, next) ?? next()) : deny(context, next, denial, charges, limit.warn).finally(() => charges.rollBack()));
     } catch (error) {
       // An `HTTPException` may bring a response with its own `Retry-After`.
       const { res } = Object(error);

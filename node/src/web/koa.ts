@@ -4,6 +4,7 @@ import type { Header } from "../http.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { holdForRefunds } from "./hold.js";
+import { releaseLater, watchOf } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { node, refundLater, sendOneRetryAfter, setHeaders } from "./node.js";
 import type { LimitOptions } from "./options.js";
@@ -53,12 +54,13 @@ export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): 
   return limit.mark<Middleware>(async function rateLimit(context, next) {
     const denial = await limit.evaluate(context, undefined);
     const charges = chargesOf(context.req);
+    releaseLater(charges, context.res);
     setHeaders(charges, context.res);
     holdForRefunds(charges, context.res);
     try {
       if (denial !== null) return await deny(context, denial, limit.warn);
       refundLater(charges, context.res);
-      return await next();
+      return await (watchOf(context.res)?.during(next(), () => context.respond !== false) ?? next());
     } catch (error) {
       if (error instanceof Error) keepHeaders(error, charges.fields, context);
       throw error;

@@ -1,3 +1,4 @@
+import type { Gate } from "../concurrency/gate.js";
 import type { Decision } from "../decision.js";
 import type { Refusal, Template } from "../http.js";
 import type { Key } from "../key.js";
@@ -27,6 +28,7 @@ const warnProcess = warnOnce();
 
 /** One limiter with the options of a middleware. */
 export class FixedLimit<R, C, O extends Options<R, C>> {
+  readonly limiter: RequestLimiter;
   readonly terms: number;
   readonly name: string;
   readonly isDryRun: boolean;
@@ -37,13 +39,14 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   readonly #policies: readonly Policy[];
   readonly #key: KeyReader<R, C>;
   readonly #onlyCounts: boolean;
+  readonly #gate: Gate | undefined;
   readonly #usage: Usage;
   /** Header templates for allowed requests, indexed by policy. */
   readonly #templates: Template[] = [];
 
   constructor(
     platform: Platform<R, C>,
-    readonly limiter: RequestLimiter,
+    limiter: RequestLimiter,
     options: O,
     readonly warn: Warn,
     readonly owners: readonly object[],
@@ -55,7 +58,9 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     this.name = options.name ?? limiter.name ?? options.names?.[0] ?? "default";
     this.isDryRun = options.dryRun === true;
     this.#key = keyReader(options, platform, warn);
-    this.terms = termsOf(this, this.#policies, { names: namesOf(limiter, options), fields, saturatedStatus });
+    this.#gate = limiter.leaseGate?.(options);
+    this.limiter = (this.#gate ?? limiter) as RequestLimiter;
+    this.terms = termsOf(this, this.#policies, { names: namesOf(limiter, options), fields, saturatedStatus }, this.#gate?.makeTerms);
     this.#onlyCounts = onlyCounts(limiter, options, warn);
     this.refundIf = this.#onlyCounts ? undefined : options.refundIf;
     const canBeLate = isShared(limiter) || this.refundIf !== undefined;
@@ -115,7 +120,8 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
       cost = 1;
     }
     this.#usage.note();
-    return this.#onDecision(request, context, key, this.limiter.check(key, this.#onlyCounts ? 1 : cost));
+    const decision = this.#gate?.enter(key, this.#charges(request)) ?? this.limiter.check(key, this.#onlyCounts ? 1 : cost);
+    return this.#onDecision(request, context, key, decision);
   }
 
   #onDecision(request: R, context: C, key: Key, decision: MaybePromise<Decision>): MaybePromise<Denial<O> | null> {

@@ -13,6 +13,7 @@ import { checkOptions, misuse, wrongType } from "../internal.js";
 import { type Arguments, type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { holdForRefunds } from "./hold.js";
+import { releaseLater } from "./leases.js";
 import { NamedLimits, namedLimitsOf } from "./named.js";
 import { checkTrust, node, refundLater, routeName, sendDenial, sendOneRetryAfter, setHeaders } from "./node.js";
 import { type Defaults, type Limit, type LimitOptions, checkTypes, inherited } from "./options.js";
@@ -151,6 +152,7 @@ async function enforce(limit: NestLimit, context: ExecutionContext): Promise<tru
   notePassed(request, limit);
   const denial = await limit.evaluate(request, response);
   const charges = chargesOf(raw<IncomingMessage>(request));
+  releaseLater(charges, raw(response), response.raw && http.getResponse());
   // A timeout may have responded while the limit was being checked.
   if (!raw(response).headersSent) setHeaders(charges, raw(response));
   holdForRefunds(charges, raw(response));

@@ -48,5 +48,11 @@ function proceed(): Response {
  * @throws If the limit or an option is invalid.
  */
 export function rateLimit<C = unknown>(...given: Arguments<NextRequest, C, FetchOptions<NextRequest, C>>) {
-  return limitHandlers(next as Platform<NextRequest, C>, given, proceed) as Limited & Settlement<Request>;
+  const limited = limitHandlers(next as Platform<NextRequest, C>, given, proceed) as Limited & Settlement<Request>;
+  const checked: Limited = (handler) => {
+    // A concurrency limit needs a handler.
+    if (!handler) for (const limit of [given[0], Object(given[0]).limit]) limit?.rejectNextMiddleware?.();
+    return limited(handler);
+  };
+  return Object.assign(checked, limited) as typeof limited;
 }

@@ -1,4 +1,6 @@
 import type { Clock } from "../clock.js";
+import type { Gate } from "../concurrency/gate.js";
+import type { Concurrency } from "../concurrency/types.js";
 import type { Decision } from "../decision.js";
 import type { TermsOptions } from "../http.js";
 import type { Key } from "../key.js";
@@ -48,6 +50,8 @@ export interface RequestLimiter {
   reset?(key: Key): unknown;
   /** Forgets all keys. Only `clearLimits` calls it. */
   clear?(): unknown;
+  /** @internal Only a concurrency limit has it. */
+  leaseGate?(options: object): Gate;
 }
 
 /**
@@ -60,7 +64,7 @@ export interface RequestLimiter {
  * @typeParam R - The framework's request, or its context in Koa and Hono.
  * @typeParam C - The second argument of callbacks, such as Express's response.
  */
-export type Limit<R, C> = Policies | RequestLimiter | ((request: R, context: C) => MaybePromise<Plan<R, C>>);
+export type Limit<R, C> = Policies | RequestLimiter | Concurrency | ((request: R, context: C) => MaybePromise<Plan<R, C>>);
 
 /**
  * The limit that a function chooses for one request: policies, a limiter, an options object with `limit`, or middleware
@@ -72,9 +76,10 @@ export type Limit<R, C> = Policies | RequestLimiter | ((request: R, context: C) 
 export type Plan<R, C> =
   | Policies
   | RequestLimiter
+  | Concurrency
   | (Options<R, C> & {
       /** The plan's policies or limiter. The other properties override the middleware's options. */
-      readonly limit: Policies | RequestLimiter;
+      readonly limit: Policies | RequestLimiter | Concurrency;
     })
   | ((...middleware: never[]) => unknown)
   | {

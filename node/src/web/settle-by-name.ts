@@ -41,11 +41,17 @@ function isEnforced({ options }: Passed): boolean {
   return !options.dryRun && options.enabled !== false;
 }
 
-/** Returns the request's last limit, or else the one with this name together with its dry runs. */
+/** Such a limit has no cost to correct. */
+function isConcurrency(limit: Passed, request: object): boolean {
+  if (typeof limit.source !== "function") return "leaseGate" in limit.source;
+  return chargesIn(request)?.all.some(({ limit: { owners, limiter } }) => owners.includes(limit) && "makeTerms" in limiter) ?? false;
+}
+
+/** Returns the request's last rate limit, or else the one with this name together with its dry runs. */
 function find(request: object, name: string | undefined): Passed[] {
   const passed = carrierOf(request)?.[PASSED] ?? [];
   if (name === undefined) {
-    const last = passed.slice(-1);
+    const last = passed.filter((limit) => !isConcurrency(limit, request)).slice(-1);
     if (last[0]?.options.dryRun && passed.some(isEnforced)) {
       last[0].warn("wrong_option", "settle or refund without a name corrects the dry run, not the enforced limit. Pass the name", "settle");
     }

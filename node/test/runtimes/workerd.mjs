@@ -22,9 +22,10 @@ export async function startWorker(context, program, { conditions, ...settings } 
   const all = { modules, compatibilityDate: "2026-04-01", host: "127.0.0.1", port: 0, cf: false, ...settings };
   const miniflare = new Miniflare(all);
   context.after(() => miniflare.dispose());
-  await miniflare.ready;
+  const url = await miniflare.ready;
   const fetch = (path, options) => miniflare.dispatchFetch(`http://worker${path}`, options);
   return {
+    url,
     fetch,
     async json(path, options) {
       const response = await fetch(path, options);

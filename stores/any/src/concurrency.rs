@@ -82,7 +82,16 @@ fn is_from_function_store(message: &str, name: &str, policies: &[Policy]) -> boo
 
 fn places_of(wide: &Handle, limit: u64) -> Result<Arc<Places>, String> {
     let Kind::Stored(stored) = &wide.0 else { unreachable!("it was opened with a store") };
-    stored.with(|supervisor| Places::new(supervisor, limit, process_id))
+    // Code inside `with` would be in the WebAssembly file of all stores.
+    Places::new(&stored.with(Arc::clone), limit, process_id)
+}
+
+impl Handle {
+    /// Returns a concurrency limit over a handle with a store and the wide policy, for a binding that never forks.
+    #[doc(hidden)]
+    pub fn places(&self, limit: u64) -> Result<Arc<Places>, String> {
+        places_of(self, limit)
+    }
 }
 
 impl Concurrency {

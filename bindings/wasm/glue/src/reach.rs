@@ -20,9 +20,10 @@ pub struct Part {
 const ROOT: usize = 0;
 const WAITING: usize = 1;
 const STORES: usize = 2;
+const HTTP: usize = 6;
 
 /// The root has all exports that no other part names.
-pub const PARTS: [Part; 9] = [
+pub const PARTS: [Part; 11] = [
     Part { name: "ratelimit", parent: ROOT, methods: "" },
     Part { name: "waiting", parent: ROOT, methods: "" },
     Part {
@@ -40,6 +41,8 @@ pub const PARTS: [Part; 9] = [
     },
     Part { name: "pause", parent: ROOT, methods: "pause_ms" },
     Part { name: "testing", parent: STORES, methods: "stand_in clear_memory" },
+    Part { name: "concurrency", parent: STORES, methods: "wide_policy in_process concurrency" },
+    Part { name: "concurrency-http", parent: HTTP, methods: "lease_terms" },
 ];
 
 /// The constant of `core/src/store_only.rs`. A function that refers to it runs only after a store was opened.

@@ -1,0 +1,135 @@
+// What middleware needs from a concurrency limit. It is not in `web/`, so only programs that have such a limit bundle it.
+import part from "../../dist/concurrency-http.wasm";
+import type { Decision } from "../decision.js";
+import { engine } from "../engine.js";
+import { misuse } from "../error.js";
+import type { Key } from "../key.js";
+import { load, withHttp } from "../parts.js";
+import { backgroundTimer, ignore, type Lease } from "./lease.js";
+
+/** A server that has not started to read a body after this time has discarded it. */
+const UNREAD_MS = 5000;
+
+/** Stands in for the limiter of a middleware. */
+export class Gate {
+  readonly #leases = new WeakMap<Decision, Lease>();
+
+  constructor(
+    readonly limit: number,
+    readonly acquire: (key: Key) => Promise<Lease | Decision>,
+    options: object,
+  ) {
+    for (const name of ["cost", "refundIf", "lockoutMs"]) if (Reflect.get(options, name) !== undefined) reject(name);
+    withHttp();
+    load(part);
+  }
+
+  readonly makeTerms = (_: unknown, names: Uint8Array, fields: string, saturatedStatus: number): number =>
+    engine.leaseTerms(this.limit, names, fields, saturatedStatus);
+
+  /** Takes a place without waiting, and leaves its lease in `charges` for the framework's adapter. */
+  async enter(key: Key, charges: { leases?: RequestLease[] }): Promise<Decision> {
+    const lease = await this.acquire(key);
+    if ("allowed" in lease) return lease;
+    this.#leases.set(lease.decision, lease);
+    charges.leases ??= [];
+    charges.leases.push(new RequestLease(lease));
+    return lease.decision;
+  }
+
+  /** Releases the place, as after a denial by an inner limit. */
+  refund(_: Key, decision: Decision): Promise<void> | undefined {
+    return this.#leases.get(decision)?.release();
+  }
+
+  readonly settle = (): never => reject("settle");
+  readonly reset = (): never => reject("reset");
+}
+
+function reject(name: string): never {
+  misuse(name, `${name} does not apply to a concurrency limit; leave it out`);
+}
+
+export function rejectNextMiddleware(): never {
+  misuse(
+    "limit",
+    "Next's middleware cannot see a response end, which a concurrency limit needs. Limit the route's handler",
+  );
+}
+
+/** The place of one request. */
+export class RequestLease {
+  constructor(readonly lease: Lease) {}
+
+  /** Returns a handler that frees the place once its body has ended. `otherwise` replaces a missing response. */
+  wrap<R extends Request, A extends readonly unknown[]>(
+    handler: (request: R, ...others: A) => Response | Promise<Response>,
+    otherwise?: () => Response,
+  ): typeof handler {
+    return async (request, ...others) => {
+      try {
+        const response = (await handler(request, ...others)) ?? otherwise?.();
+        if (["next", "rewrite"].some((name) => response?.headers.has(`x-middleware-${name}`))) rejectNextMiddleware();
+        if (response?.body && response.status >= 200) return await this.#follow(request, response, response.body);
+        await this.lease.release();
+        return response;
+      } catch (error) {
+        await this.lease.release();
+        throw error;
+      }
+    };
+  }
+
+  /** Does the same for the rest of Hono's chain. */
+  async inHono(
+    context: { readonly req: { readonly raw: Request }; res: Response | undefined },
+    next: () => Promise<void>,
+  ): Promise<void> {
+    const response = await this.wrap(() => next().then(() => context.res as Response))(context.req.raw);
+    if (response === context.res) return;
+    // Otherwise Hono would merge the two responses.
+    context.res = undefined;
+    context.res = response;
+  }
+
+  async #follow(request: Request, response: Response, body: ReadableStream): Promise<Response> {
+    // Deno also aborts the signal of a successful request, and warns if it is used.
+    const { signal } = "Deno" in globalThis ? new AbortController() : request;
+    const reader = body.getReader();
+    let cancelled: Promise<void> | undefined;
+    const finish = async () => {
+      clearTimer();
+      signal.removeEventListener("abort", abort);
+      // A cancelled stream reads as done at once, while its source may still be working.
+      await cancelled;
+      await this.lease.release();
+    };
+    const cancel = (reason?: unknown) => {
+      cancelled ??= reader.cancel(reason).catch(ignore);
+      return finish();
+    };
+    const abort = () => void cancel(signal.reason);
+    let clearTimer = backgroundTimer(finish, UNREAD_MS);
+    let chunks = 0;
+    async function pull(controller: ReadableStreamDefaultController): Promise<void> {
+      clearTimer();
+      const { done, value } = await reader.read();
+      // If the client has already left, workerd reads one chunk and drops the body without cancelling it.
+      if (chunks++ === 0) clearTimer = backgroundTimer(finish, UNREAD_MS);
+      if (!done) return controller.enqueue(value);
+      // Released first, so that the client's next request finds the place free.
+      await finish();
+      controller.close();
+    }
+    reader.closed.catch(finish);
+    if (request.method === "HEAD" || signal.aborted) await cancel(signal.reason);
+    else signal.addEventListener("abort", abort);
+    // A `NextResponse` keeps its class, for the code that wraps ours.
+    const Class = "cookies" in response ? (response.constructor as typeof Response) : Response;
+    const own = new Class(new ReadableStream({ pull, cancel }, { highWaterMark: 0 }), response);
+    // Bun derives this default from a string body only as it sends it.
+    if ("Bun" in globalThis && !own.headers.has("content-type"))
+      own.headers.set("content-type", "text/plain;charset=utf-8");
+    return own;
+  }
+}

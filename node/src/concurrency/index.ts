@@ -1,0 +1,170 @@
+// Concurrency limits. Their rules are in the engine.
+import part from "../../dist/concurrency.wasm";
+import { attached } from "../attached.js";
+import { callAsync, result } from "../calls.js";
+import { type Counts, countsOf } from "../counts.js";
+import type { Decision } from "../decision.js";
+import { engine, hot } from "../engine.js";
+import { checkOptions, misuse, show, wrongType } from "../error.js";
+import { ACQUIRE, CLOSE, IN_FLIGHT } from "../ffi.js";
+import type { KeyLike } from "../key.js";
+import { adopt, checkClock, type OpenStore, openStore } from "../open.js";
+import { checkWait, type Stats } from "../options.js";
+import { RateLimited } from "../paced-fetch.js";
+import { load, withStores } from "../parts.js";
+import { type Policy, policiesOf } from "../policy.js";
+import { type SharedOptions, shared } from "../shared.js";
+import { Gate, rejectNextMiddleware } from "./gate.js";
+import { HeldLease, type Holder, type Lease, releaseAbandoned } from "./lease.js";
+import { nextId, Places } from "./places.js";
+import type { AcquireOptions, Concurrency, ConcurrencyOptions } from "./types.js";
+
+/**
+ * Creates a limit on the jobs in flight per key, across all processes that share its store. Leases are renewed in the
+ * background, and those of a crashed process expire.
+ *
+ * It is not a lock: work is never interrupted, so a store failure or a stalled process can exceed the limit.
+ *
+ * ```js
+ * const jobs = concurrency(3);
+ * assert.equal(await jobs.run("ada", () => jobs.inFlight("ada")), 1);
+ * ```
+ *
+ * @param limit - The number of places per key, from 0 to 1,000.
+ * @param options - The `store` with a `name`, and the failure handling.
+ * @throws If the limit or an option is invalid.
+ */
+export function concurrency(limit: number, options: ConcurrencyOptions = {}): Concurrency {
+  checkOptions(
+    options,
+    "name",
+    "store",
+    "leaseMs",
+    "deadlineMs",
+    "onStoreError",
+    "maxIdentities",
+    "maxWaiters",
+    "clock",
+  );
+  const { name, store, leaseMs, deadlineMs, onStoreError = "local", maxIdentities, maxWaiters, clock } = options;
+  withStores();
+  const wide = load(part).widePolicy(
+    show(limit),
+    leaseMs === undefined ? "" : show(leaseMs),
+    typeof store === "function",
+  );
+  const policies = policiesOf(wide, "");
+  const common = { name, store, deadlineMs, onStoreError, maxIdentities, maxWaiters, clock } as SharedOptions;
+  const counts = store === undefined ? openInProcess(policies, common) : (countsOf(shared(policies, common)) as Counts);
+  return new ConcurrencyLimit(name, limit, new Places(counts));
+}
+
+function openInProcess(policies: Policy[], { name = "", clock, ...options }: SharedOptions): Counts {
+  checkClock(clock);
+  const open: OpenStore = (...common) => engine.inProcess(...common, clock !== undefined);
+  return adopt(openStore(policies, { ...options, name }, open), { store: "memory", clock });
+}
+
+class ConcurrencyLimit implements Concurrency {
+  readonly #places: Places;
+  /** By limit. Middleware prepares its headers once for each object. */
+  readonly #views: Map<number, ConcurrencyLimit>;
+
+  constructor(
+    readonly name: string | undefined,
+    readonly limit: number,
+    places: Places,
+    views = new Map(),
+  ) {
+    this.#places = places;
+    this.#views = views.set(limit, this);
+  }
+
+  async run<T>(key: KeyLike, job: () => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
+    if (typeof job !== "function") wrongType("job", job, "a function. Write run(key, () => work())");
+    const id = nextId();
+    const lease = this.#lease(key, id, await this.#acquire(key, id, options), "job");
+    try {
+      return await job();
+    } finally {
+      await lease.release();
+    }
+  }
+
+  async hold(key: KeyLike, options?: AcquireOptions): Promise<Lease> {
+    const id = nextId();
+    return this.#lease(key, id, await this.#acquire(key, id, options), "user");
+  }
+
+  withLimit(limit: number): Concurrency {
+    if (!this.#views.has(limit)) engine.widePolicy(show(limit), "", false);
+    return this.#views.get(limit) ?? new ConcurrencyLimit(this.name, limit, this.#places, this.#views);
+  }
+
+  async inFlight(key: KeyLike): Promise<number> {
+    releaseAbandoned();
+    return attached.isAllDisabled ? 0 : callAsync(this.#places.counts, () => this.#places.start(IN_FLIGHT, key));
+  }
+
+  stats(): Stats {
+    return this.#places.counts.stats();
+  }
+
+  close(): void {
+    this.#places.startOnAll(CLOSE);
+    result();
+  }
+
+  #acquire(key: KeyLike, id: number, options?: AcquireOptions): Promise<Decision> {
+    if (options !== undefined) checkOptions(options, "timeoutMs", "signal");
+    const { timeoutMs = 0, signal } = options ?? {};
+    checkWait(timeoutMs, signal);
+    const { limit } = this;
+    const { counts } = this.#places;
+    if (attached.isAllDisabled) {
+      hot.check(counts.begin(key, counts.now(), 1));
+      return Promise.resolve({ ...result<Decision>(), limit, remaining: limit });
+    }
+    releaseAbandoned();
+    const start = (elapsedMs: number) =>
+      this.#places.start(ACQUIRE, key, limit, id, timeoutMs && Math.max(1, timeoutMs - elapsedMs));
+    return callAsync(counts, start, timeoutMs > 0, signal);
+  }
+
+  #lease(key: KeyLike, id: number, decision: Decision, holder: Holder): Lease {
+    if (!decision.allowed) throw new RateLimited(decision, key);
+    return new HeldLease(decision, this.#places.counts, id, holder);
+  }
+
+  // The other members are for middleware, which recognizes a limiter by `check` and `policies`.
+
+  check(): never {
+    misuse("limit", "a concurrency limit has no check. Write run(key, job) or hold(key)");
+  }
+
+  get policies(): Policy[] {
+    return [{ algorithm: "sliding_window", limit: this.limit, windowMs: 0 }];
+  }
+
+  /** The limit that this is a view of. Metrics count it once. */
+  get leasesOf(): unknown {
+    return this.#views.values().next().value;
+  }
+
+  leaseGate(options: object): Gate {
+    const acquire = async (key: KeyLike) => {
+      const id = nextId();
+      const decision = await this.#acquire(key, id);
+      return decision.allowed ? this.#lease(key, id, decision, "request") : decision;
+    };
+    return new Gate(this.limit, acquire, options);
+  }
+
+  rejectNextMiddleware(): never {
+    rejectNextMiddleware();
+  }
+
+  clear(): Promise<unknown> {
+    return this.#places.clear();
+  }
+}

@@ -1,0 +1,69 @@
+// The engine's side of a concurrency limit.
+import { attached } from "../attached.js";
+import { callAsync, result } from "../calls.js";
+import type { Counts } from "../counts.js";
+import { hot } from "../engine.js";
+import { CLEAR, COST, FREE, IS_LIST, LEASE, LIMITER, NOW, OPERATION, PLACES, TIMEOUT } from "../ffi.js";
+import type { KeyLike } from "../key.js";
+import { finalizer, type Weak, weak } from "../weak.js";
+
+let lastId = 0;
+
+/** Returns an ID for a limit or a lease. None is reused, so a second release does nothing. */
+export const nextId = (): number => ++lastId;
+
+/** Starts an operation that needs only the ID of a lease or a limit. */
+export function startById(operation: number, id: number, nowMs = NaN): void {
+  const { slots } = hot;
+  slots[OPERATION] = operation;
+  slots[LEASE] = slots[PLACES] = id;
+  slots[NOW] = nowMs;
+  slots[IS_LIST] = 0;
+  hot.concurrency("");
+}
+
+const collected = /* @__PURE__ */ finalizer<[number, Weak<Places>]>(([id, reference]) => {
+  attached.places?.delete(reference);
+  try {
+    startById(FREE, id);
+    result();
+  } catch {
+    // The WebAssembly module has trapped, and nobody could catch the error.
+  }
+});
+
+/** What a concurrency limit and its views share. */
+export class Places {
+  readonly #id = nextId();
+
+  /** `counts` is the wide limiter, whose grants are the leases. */
+  constructor(readonly counts: Counts) {
+    const reference = weak(this);
+    collected?.register(this, [this.#id, reference]);
+    attached.places ??= new Set();
+    if (counts.traits.store === "memory") attached.places.add(reference);
+  }
+
+  /** Starts an operation, and leaves its outcome in the slots. */
+  start(operation: number, key: KeyLike, limit = 0, lease = 0, timeoutMs = 0): void {
+    const { counts } = this;
+    const bytes = counts.begin(key, counts.now(), limit);
+    const { slots } = hot;
+    slots[OPERATION] = operation;
+    slots[PLACES] = counts.active === counts.number ? this.#id : 0;
+    slots[LEASE] = lease;
+    slots[TIMEOUT] = timeoutMs;
+    hot.concurrency(bytes);
+  }
+
+  /** Starts an operation on the whole limit, never on a stand-in of the test helpers. */
+  startOnAll(operation: number): void {
+    hot.slots[LIMITER] = this.counts.number;
+    hot.slots[COST] = 0;
+    startById(operation, this.#id, this.counts.now());
+  }
+
+  clear(): Promise<unknown> {
+    return callAsync(this.counts, () => this.startOnAll(CLEAR));
+  }
+}

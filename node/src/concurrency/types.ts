@@ -1,0 +1,72 @@
+// The public types of concurrency limits.
+import type { KeyLike } from "../key.js";
+import type { OnStoreError, Stats } from "../options.js";
+import type { SharedOptions } from "../shared.js";
+import type { Increment } from "../stores.js";
+import type { Lease } from "./lease.js";
+
+/** Options of `concurrency`. */
+export interface ConcurrencyOptions
+  extends Pick<SharedOptions, "deadlineMs" | "maxIdentities" | "maxWaiters" | "clock"> {
+  /** The name of the limit, required with a store. Limits with the same store, name and `leaseMs` share their places. */
+  readonly name?: string | undefined;
+  /** Where the leases are kept: any store of `shared` except a function. By default they are in this process. */
+  readonly store?: Exclude<SharedOptions["store"], Increment> | undefined;
+  /** How long a crashed process keeps its places, in milliseconds, from 1,000 to 3,600,000. Defaults to 15,000. */
+  readonly leaseMs?: number | undefined;
+  /**
+   * What happens while the store has failed. `"local"`, the default, enforces the limit in each process. `"allow"` fails
+   * open, and `"deny"` fails closed.
+   */
+  readonly onStoreError?: OnStoreError | undefined;
+}
+
+/** Options of a concurrency limit's `run` and `hold`. */
+export interface AcquireOptions {
+  /** The longest wait for a place, in milliseconds, or `Infinity` for no timeout. Defaults to 0. */
+  readonly timeoutMs?: number | undefined;
+  /** Cancels the wait. It does not interrupt a job that has started, or free its place. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A limit on the jobs in flight per key, as returned by `concurrency`. Middleware accepts it in place of a limiter. */
+export interface Concurrency {
+  /** The name that separates this limit from others in the store. */
+  readonly name: string | undefined;
+  /** The number of places per key. */
+  readonly limit: number;
+  /**
+   * Takes a place, runs a job, and frees the place when the job has settled. Waiting is FIFO within a process.
+   *
+   * @typeParam T - The job's result.
+   * @param key - Who or what is limited, such as a user ID.
+   * @param job - The work. It is not called without a place.
+   * @param options - How long to wait for a place, and an abort signal.
+   * @throws Rejects with `RateLimited` if no place is free within `timeoutMs`.
+   */
+  run<T>(key: KeyLike, job: () => T | PromiseLike<T>, options?: AcquireOptions): Promise<T>;
+  /**
+   * Takes a place, and returns its lease. Release it in `finally`, or with `await using`.
+   *
+   * @param key - Who or what is limited, such as a user ID.
+   * @param options - How long to wait for a place, and an abort signal.
+   * @throws Rejects with `RateLimited` if no place is free within `timeoutMs`.
+   */
+  hold(key: KeyLike, options?: AcquireOptions): Promise<Lease>;
+  /**
+   * Returns a view that shares this one's leases but enforces another limit, such as that of a customer's plan.
+   *
+   * @param limit - The number of places per key, from 0 to 1,000.
+   */
+  withLimit(limit: number): Concurrency;
+  /**
+   * Returns how many places a key holds in all processes or, while the store has failed, in this one.
+   *
+   * @param key - Who or what is limited, such as a user ID.
+   */
+  inFlight(key: KeyLike): Promise<number>;
+  /** Returns the number of decisions of each kind that this limit and its views have made in this process. */
+  stats(): Stats;
+  /** Rejects waiting calls, and future ones with a timeout, with the code `closed`. Leases stay valid. */
+  close(): void;
+}

@@ -1,0 +1,117 @@
+// Concurrency limits in workerd, where timers and I/O belong to a request.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { get } from "node:http";
+import { describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import Redis from "ioredis";
+import { until } from "../programs.mjs";
+import { startRedis } from "../redis.mjs";
+import { bundleWorker, startWorker } from "./workerd.mjs";
+
+const program = (store) => `
+  import { env } from "cloudflare:workers";
+  import { concurrency, onWarning, redisThrough } from "ratelimit-rs";
+  import { rateLimit } from "ratelimit-rs/fetch";
+  export { RateLimitStore } from "ratelimit-rs/cloudflare";
+
+  onWarning(() => {});
+  async function send(command) {
+    const { result, error } = await (await env.REDIS.fetch("http://redis/", { method: "POST", body: JSON.stringify(command) })).json();
+    if (error) throw new Error(error);
+    return result;
+  }
+  const limits = [1000, 3_600_000].map((leaseMs) => concurrency(1, { name: "jobs", store: ${store}, leaseMs }));
+  const jobsOf = ({ url }) => limits[url.endsWith("?long") ? 1 : 0];
+  const limited = rateLimit(jobsOf, { key: () => "a" });
+  const pull = (controller) => scheduler.wait(20).then(() => controller.enqueue(new Uint8Array(4096)));
+  let isWorking = true;
+  const routes = {
+    "/": limited(() => new Response("hello")),
+    "/stream": limited(() => new Response(new ReadableStream({ pull }))),
+    "/slow": limited(async () => {
+      while (isWorking) await scheduler.wait(20);
+      return new Response("hello");
+    }),
+    "/finish": () => Response.json((isWorking = false)),
+    "/count": async (request) => Response.json(await jobsOf(request).inFlight("a")),
+    "/abandon": async (request) => Response.json((await jobsOf(request).hold("a")).decision.allowed),
+    "/wait": (request) => jobsOf(request).run("a", () => scheduler.wait(20).then(() => Response.json(1)), { timeoutMs: 30_000 }),
+  };
+  export default { fetch: (request) => routes[new URL(request.url).pathname](request) };`;
+
+async function start(context, store, settings) {
+  const worker = await startWorker(context, program(store), settings);
+  const open = (path) => get(new URL(path, worker.url), { agent: false }).on("error", () => {});
+  return {
+    ...worker,
+    open,
+    respond: async (path) => (await once(open(path), "response"))[0].resume(),
+    holds: (wanted, query = "") =>
+      until(
+        () => worker.json(`/count${query}`),
+        (count) => count === wanted,
+      ),
+  };
+}
+
+describe("a worker", { concurrency: true }, () => {
+  for (const store of ["undefined", "env.LIMITS"]) {
+    test(`renews and releases in the store ${store}`, async (context) => {
+      const durableObjects = { LIMITS: { className: "RateLimitStore", useSQLite: true } };
+      const { json, open, respond, holds } = await start(context, store, { durableObjects });
+      // Only a release can free a long lease.
+      assert.deepEqual(await Promise.all([1, 2, 3].map(() => json("/wait?long"))), [1, 1, 1]);
+      const streams = [await respond("/stream"), await respond("/stream?long")];
+      await sleep(1200);
+      await holds(1);
+      assert.equal((await respond("/?long")).statusCode, 429);
+      for (const stream of streams) stream.destroy();
+      await holds(0, "?long");
+
+      const slow = open("/slow?long");
+      await holds(1, "?long");
+      slow.destroy();
+      await sleep(150);
+      assert.equal((await respond("/?long")).statusCode, 429);
+      await json("/finish");
+      await holds(0, "?long");
+    });
+  }
+
+  test("counts its own live leases while Redis is stopped", async (context) => {
+    const { url, server } = await startRedis();
+    const client = new Redis(url);
+    context.after(() => {
+      client.disconnect();
+      server.kill("SIGKILL");
+    });
+    const REDIS = async (request) => {
+      const reply = await client.call(...(await request.json())).then(
+        (result) => ({ result }),
+        ({ message }) => ({ error: message }),
+      );
+      return new Response(JSON.stringify(reply));
+    };
+    const { json, respond, holds } = await start(context, "redisThrough(send)", { serviceBindings: { REDIS } });
+    const stream = await respond("/stream");
+    await until(
+      () => client.dbsize(),
+      (keys) => keys > 0,
+    );
+    server.kill("SIGSTOP");
+    assert.equal((await respond("/")).statusCode, 429);
+    stream.destroy();
+    await holds(0);
+    assert.equal(await json("/abandon"), true);
+    await holds(0);
+    server.kill("SIGCONT");
+    assert.equal(await json("/wait"), 1);
+  });
+
+  test("without a concurrency limit has none of its code", async () => {
+    const modules = await bundleWorker('export { shared } from "ratelimit-rs"; export * from "ratelimit-rs/hono";');
+    assert.doesNotMatch(modules.map(({ path }) => path).join(), /concurrency/);
+    assert.doesNotMatch(Buffer.from(modules[0].contents).toString(), /HeldLease|RequestLease|Renewal/);
+  });
+});

@@ -1,0 +1,66 @@
+// Concurrency limits in stores: renewal and its timer.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { after, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import Redis from "ioredis";
+import { builds } from "../builds.mjs";
+import { until } from "../programs.mjs";
+import { startRedis } from "../redis.mjs";
+
+const { native, wasm } = Object.fromEntries(builds);
+const { url, server } = await startRedis();
+const client = new Redis(url);
+const send = (command) => client.call(...command);
+
+describe("leases", { concurrency: true }, () => {
+  after(() => {
+    client.disconnect();
+    server.kill();
+  });
+
+  for (const [name, api, store] of [
+    ["a URL", native, url],
+    ["a client", native, native.redisThrough(send)],
+    ["a client in WebAssembly", wasm, wasm.redisThrough(send)],
+  ]) {
+    test(`with ${name}, are renewed until their release`, async () => {
+      const options = { name, leaseMs: 1000, deadlineMs: 30_000 };
+      const observer = native.concurrency(1, { ...options, store: `${url}/0` });
+      const lease = await api.concurrency(1, { ...options, store }).hold("a");
+      await sleep(1200);
+      await until(
+        () => observer.inFlight("a"),
+        (count) => count === 1,
+      );
+      const waiting = observer.run("a", () => "ran", { timeoutMs: 30_000 });
+      await lease.release();
+      assert.deepEqual([await waiting, await observer.inFlight("a")], ["ran", 0]);
+    });
+  }
+
+  for (const [entry, store] of [
+    ["ratelimit-rs", url],
+    ["ratelimit-rs/wasm", "memory://"],
+  ]) {
+    test(`of ${entry} share one timer, which lets the process exit`, async () => {
+      const program = `
+        const { concurrency } = require("${entry}");
+        const timers = new Set();
+        require("node:async_hooks").createHook({
+          init: (id, type) => type === "Timeout" && timers.add(id), destroy: (id) => timers.delete(id),
+        }).enable();
+        const jobs = concurrency(1, { name: "many", store: "${store}", leaseMs: 3_600_000, deadlineMs: 60_000 });
+        Promise.all(Array.from({ length: 10_000 }, (_, key) => jobs.hold("user" + key))).then((leases) => {
+          globalThis.leases = leases;
+          setImmediate(() => setImmediate(() => console.log(leases.length + " " + timers.size)));
+        });`;
+      const { stdout } = await promisify(execFile)(process.execPath, ["-e", program], {
+        cwd: import.meta.dirname,
+        timeout: 90_000,
+      });
+      assert.equal(stdout, "10000 1\n");
+    });
+  }
+});

@@ -1,0 +1,223 @@
+// Concurrency limits in middleware, with real servers and clients that disconnect.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer, get, globalAgent } from "node:http";
+import { connect } from "node:net";
+import { describe, mock, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import Fastify from "fastify";
+import { concurrency, Limiter, onWarning } from "ratelimit-rs";
+import * as express from "ratelimit-rs/express";
+import * as fastify from "ratelimit-rs/fastify";
+import { rateLimit } from "ratelimit-rs/fetch";
+import * as next from "ratelimit-rs/next";
+import { until } from "../programs.mjs";
+import { startRedis } from "../redis.mjs";
+import { frameworks, served, start, statuses } from "../servers.mjs";
+
+onWarning(() => {});
+// Frameworks log the errors of handlers.
+mock.method(console, "error", () => {});
+// Loading the frameworks can block the process for longer than a server keeps an idle connection.
+globalAgent.keepAlive = false;
+const key = () => "a";
+const request = () => new Request("http://localhost/");
+const holds = (jobs, wanted) =>
+  until(
+    () => jobs.inFlight("a"),
+    (count) => count === wanted,
+  );
+const open = ({ port }, path) => get({ host: "127.0.0.1", port, path, agent: false }).on("error", () => {});
+
+/** Disconnects, and gives the server time to release the place too early. */
+function leave(client) {
+  client.destroy();
+  return sleep(150);
+}
+
+function latch() {
+  let lift;
+  return Object.assign(
+    new Promise((resolve) => {
+      lift = resolve;
+    }),
+    { lift },
+  );
+}
+
+async function* endless() {
+  for (;;) yield await sleep(5, Buffer.alloc(4096));
+}
+
+describe("a place", { concurrency: true }, () => {
+  for (const name of Object.keys(frameworks)) {
+    test(`in ${name} is held until the handler and the body have ended`, async (context) => {
+      const [jobs, work] = [concurrency(1), latch()];
+      const limit = [jobs, { key, name: "jobs" }];
+      const app = await start(context, name, () => [
+        { path: "/", limits: [limit] },
+        { path: "/plan", limits: [[() => jobs.withLimit(2), { key }]] },
+        { path: "/slow", limits: [limit], answer: () => work },
+        { path: "/stream", limits: [["99/day", { key }], limit], answer: () => ({ body: endless }) },
+        { path: "/inner", limits: [limit, ["0/day", { key }]] },
+        { path: "/throws", limits: [limit], answer: () => Promise.reject(new Error("expected")) },
+      ]);
+      const { headers, body } = await app.ask("/");
+      assert.deepEqual([headers["ratelimit-policy"], body], ['"jobs";q=1;qu="concurrent-requests"', "hello"]);
+      assert.deepEqual(await statuses(app, "/", 2, { method: "HEAD" }), [200, 200]);
+      assert.deepEqual(await statuses(app, "/inner", 1), [429]);
+      assert.deepEqual(await statuses(app, "/throws", 2), [500, 500]);
+
+      await holds(jobs, 0);
+      const slow = open(app, "/slow");
+      await holds(jobs, 1);
+      await leave(slow);
+      assert.deepEqual([(await app.ask("/")).status, (await app.ask("/plan")).status], [429, 200]);
+      work.lift({ body: endless });
+      await holds(jobs, 0);
+
+      const stream = open(app, "/stream");
+      await once(stream, "response");
+      assert.equal((await app.ask("/")).status, 429);
+      stream.destroy();
+      await holds(jobs, 0);
+    });
+  }
+});
+
+test("streams keep their places while Redis is stopped", async (context) => {
+  const { url, server } = await startRedis();
+  context.after(() => server.kill("SIGKILL"));
+  const all = await Promise.all(
+    Object.keys(frameworks).map(async (name) => {
+      const jobs = concurrency(1, { name, store: url, leaseMs: 1000, deadlineMs: 200 });
+      const app = await start(context, name, () => [
+        { path: "/", limits: [[jobs, { key }]], answer: () => ({ body: endless }) },
+      ]);
+      const client = open(app, "/");
+      await once(client, "response");
+      return { jobs, app, client };
+    }),
+  );
+  server.kill("SIGSTOP");
+  const later = await Promise.all(
+    all.map(async ({ jobs, app, client }) => {
+      assert.equal((await app.ask("/")).status, 429);
+      client.destroy();
+      await holds(jobs, 0);
+      const [response] = await once(open(app, "/"), "response");
+      assert.equal(response.statusCode, 200);
+      return response;
+    }),
+  );
+  server.kill("SIGCONT");
+  for (const [index, { jobs }] of all.entries()) {
+    const attempt = () => jobs.run("a", () => ({ degraded: true })).catch(({ decision }) => decision);
+    await until(attempt, ({ degraded }) => !degraded);
+    later[index].destroy();
+  }
+  await Promise.all(all.map(({ jobs }) => holds(jobs, 0)));
+});
+
+test("a handler that never ends its response loses its place 5 minutes after a disconnect", async (context) => {
+  const jobs = concurrency(1);
+  const limit = express.rateLimit(jobs, { key });
+  const server = createServer((request, response) => limit(request, response, () => response.write("a")));
+  const client = open(await served(context, server), "/");
+  const [[, response]] = await Promise.all([once(server, "request"), once(client, "response")]);
+  const timers = [];
+  context.mock.method(globalThis, "setTimeout", (action, ms) => ({ unref: () => void timers.push({ action, ms }) }));
+  client.destroy();
+  await once(response, "close");
+  let heldMs = 0;
+  for (const { action, ms } of timers) {
+    heldMs += ms * (await jobs.inFlight("a"));
+    action();
+  }
+  assert.deepEqual([heldMs, await jobs.inFlight("a")], [300_000, 0]);
+});
+
+test("pipelined requests free their places after a disconnect", async (context) => {
+  const [jobs, work] = [concurrency(3), latch()];
+  const app = await start(context, "Express 5", () => [{ path: "/", limits: [[jobs, { key }]], answer: () => work }]);
+  const client = connect(app.port, "127.0.0.1");
+  client.write("GET / HTTP/1.1\r\nhost: localhost\r\n\r\n".repeat(3));
+  await holds(jobs, 3);
+  await leave(client);
+  assert.equal(await jobs.inFlight("a"), 3);
+  work.lift();
+  await holds(jobs, 0);
+});
+
+for (const [style, handle] of Object.entries({
+  "works on after sending": (reply, work) => reply.send("a") && work,
+  "sends nothing": (_, work) => work,
+  "sends from a callback": async (reply, work) => work.then(() => void reply.send("a")) && reply,
+  "sends a web stream": (reply, work) => work.then(() => reply.send(ReadableStream.from(endless()))),
+})) {
+  test(`a Fastify handler that ${style} holds its place until it ends`, async (context) => {
+    const [jobs, work, app, tokens] = [concurrency(1), latch(), Fastify(), new Limiter("bucket 9 + 1/day")];
+    await app.register(fastify.rateLimit, { limit: tokens, key, name: "tokens" });
+    app.get("/", { config: { rateLimit: { limit: jobs, key } } }, (request, reply) => {
+      fastify.settle(request, 5);
+      return handle(reply, work);
+    });
+    await app.ready();
+    const client = open(await served(context, app.server), "/");
+    await holds(jobs, 1);
+    await leave(client);
+    assert.deepEqual([await jobs.inFlight("a"), tokens.remaining("a")], [1, 4]);
+    work.lift();
+    await holds(jobs, 0);
+  });
+}
+
+test("a Fetch body frees its place if it fails, or once its source is cancelled", async () => {
+  const [jobs, work] = [concurrency(1), latch()];
+  const respond = (source) => rateLimit(jobs, { key })(() => new Response(new ReadableStream(source)))(request());
+  await assert.rejects((await respond({ pull: () => Promise.reject(new Error("failed")) })).text(), /failed/);
+  const cancelled = (await respond({ cancel: () => work })).body.cancel();
+  await sleep(1);
+  assert.equal(await jobs.inFlight("a"), 1);
+  work.lift();
+  await cancelled;
+  assert.equal(await jobs.inFlight("a"), 0);
+});
+
+test("a Fetch body that is not read frees its place, and stays readable", async () => {
+  const jobs = concurrency(1);
+  const response = await rateLimit(jobs, { key })(() => new Response("hello"))(request());
+  await holds(jobs, 0);
+  assert.equal(await response.text(), "hello");
+});
+
+test("denials match the vectors", async () => {
+  const { cases } = JSON.parse(
+    readFileSync(new URL("../../../tests/vectors/concurrency-http-01-answers.json", import.meta.url)),
+  );
+  for (const {
+    limits: [{ policies, names }],
+    expect,
+  } of cases) {
+    const limited = rateLimit(concurrency(policies), { key, names })(() => new Response("hello"));
+    const denial = (await Promise.all(Array.from({ length: policies + 1 }, () => limited(request())))).at(-1);
+    assert.deepEqual(
+      expect.fields.map(([name]) => [name, denial.headers.get(name)]),
+      expect.fields,
+    );
+    assert.equal(await denial.text(), expect.refusal.body);
+  }
+});
+
+test("options of rate limits and Next's middleware are errors", async () => {
+  const jobs = concurrency(1);
+  for (const [name, value] of Object.entries({ cost: 2, refundIf: [[200, 299]], lockoutMs: 5 })) {
+    const message = `${name} does not apply to a concurrency limit; leave it out`;
+    assert.throws(() => rateLimit(jobs, { key, [name]: value }), { message });
+    await assert.rejects(rateLimit(() => jobs, { key, [name]: value })(assert.fail)(request()), { message });
+  }
+  assert.throws(() => next.rateLimit(jobs, { key })(), /Next's middleware/);
+  await assert.rejects(next.rateLimit(() => jobs, { key })()(request()), /Next's middleware/);
+  assert.equal(await (await next.rateLimit(jobs, { key })(() => new Response("route"))(request())).text(), "route");
+});

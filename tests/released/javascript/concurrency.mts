@@ -1,0 +1,18 @@
+/** Concurrency limits. Released lines stay as they are. */
+import type { AcquireOptions, Concurrency, ConcurrencyOptions, Lease } from "ratelimit-rs";
+import { concurrency } from "ratelimit-rs";
+import { rateLimit } from "ratelimit-rs/fetch";
+
+const options: ConcurrencyOptions = { name: "jobs", store: "memory://", leaseMs: 5000, onStoreError: "deny" };
+const wait: AcquireOptions = { timeoutMs: 5000, signal: new AbortController().signal };
+const jobs: Concurrency = concurrency(3, options);
+const lease: Lease = await jobs.withLimit(5).hold("ada", wait);
+[jobs.limit, lease.decision.remaining, jobs.stats().allowed] satisfies number[];
+(await jobs.run("ada", () => jobs.inFlight("ada"), wait)) satisfies number;
+await lease.release();
+{
+  await using _lease = await jobs.hold("ada");
+}
+rateLimit(jobs, { key: () => "ada" });
+rateLimit(() => jobs.withLimit(1), { key: () => "ada" });
+jobs.close();
