@@ -1,7 +1,7 @@
 """Rate limiting, in one process or distributed across many.
 
 `Limiter` keeps its counters in memory and is thread-safe. `shared` creates a limiter on a store such as Redis.
-`ratelimit.web` has middleware for web frameworks.
+`Concurrency` limits the work in flight. `ratelimit.web` has middleware for web frameworks.
 
 `limits`, `rate_limited`, `sleep_and_retry` and `RateLimitException` provide compatibility with the older package of the
 same name.
@@ -23,6 +23,7 @@ from . import _process  # noqa: F401  Must precede every import of the native mo
 from . import _green, _tasks, _trio  # noqa: F401
 from ._all import AllDecisions, acheck_all, aconsume_all, check_all, consume_all
 from ._cluster import Cluster, ClusterStatus
+from ._concurrency import Concurrency
 from ._guard import Guard, RateLimited
 from ._limiter import KINDS, Key, Kind, Limiter, Restored, Stats, fixed_window, limit, sliding_window, token_bucket
 from ._ratelimit import (
@@ -48,6 +49,7 @@ __all__ = [
     "AllDecisions",
     "Cluster",
     "ClusterStatus",
+    "Concurrency",
     "Decision",
     "DecisionArrays",
     "Decisions",
@@ -85,6 +87,7 @@ for _public in (
     AllDecisions,
     Cluster,
     ClusterStatus,
+    Concurrency,
     Guard,
     Limiter,
     RateLimited,

@@ -4,7 +4,7 @@ import functools
 import inspect
 import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable
-from contextlib import aclosing
+from contextlib import aclosing, asynccontextmanager
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, cast
 
@@ -156,9 +156,19 @@ def wrap_either(function: Callable[..., Any], permits: Permits) -> Any:
 
 
 def wrap_async_generator(function: Callable[..., AsyncGenerator[Any, Any]], permits: Permits) -> Any:
-    async def limited(*args: Any, **options: Any) -> AsyncGenerator[Any, Any]:
+    @asynccontextmanager
+    async def paid(args: tuple[Any, ...], options: dict[str, Any]) -> AsyncGenerator[None, None]:
         await permits.atake(args, options)
-        async with aclosing(function(*args, **options)) as generator:
+        yield
+
+    return async_generator_within(function, paid)
+
+
+def async_generator_within(function: Callable[..., AsyncGenerator[Any, Any]], context: Callable[..., Any]) -> Any:
+    """Wraps an async generator function so that it runs within `context(args, options)`."""
+
+    async def limited(*args: Any, **options: Any) -> AsyncGenerator[Any, Any]:
+        async with context(args, options), aclosing(function(*args, **options)) as generator:
             # Async generators have no `yield from`.
             step = generator.asend(None)
             while True:

@@ -5,6 +5,7 @@ from contextlib import suppress
 from typing import Any
 from weakref import WeakKeyDictionary, WeakSet
 
+from ._concurrency import Concurrency
 from ._limiter import Limiter
 from ._ratelimit import Policy
 from ._shared import SharedLimiter, shared
@@ -37,12 +38,12 @@ class InUse:
     """A weak set of limiters. It reopens those that a plan function has returned, whose counters outlive them."""
 
     def __init__(self) -> None:
-        self._limiters: WeakSet[Limiter | SharedLimiter] = WeakSet()
+        self._limiters: WeakSet[Limiter | SharedLimiter | Concurrency] = WeakSet()
         self._returned: WeakKeyDictionary[object, dict[LimitId, Returned]] = WeakKeyDictionary()
         self.has_overflowed = False
         """Whether a limit could not be remembered since the last `to_clear`."""
 
-    def add(self, limiter: Limiter | SharedLimiter, plan: object = None) -> None:
+    def add(self, limiter: Limiter | SharedLimiter | Concurrency, plan: object = None) -> None:
         """Adds a limiter. With `plan`, its place in a store is remembered for as long as that object lives."""
         self._limiters.add(limiter)
         if plan is None or not isinstance(limiter, SharedLimiter) or limiter._opened_with is None:
@@ -62,7 +63,7 @@ class InUse:
         self._limiters.clear()
         self._returned.clear()
 
-    def to_clear(self) -> Iterator[Limiter | SharedLimiter]:
+    def to_clear(self) -> Iterator[Limiter | SharedLimiter | Concurrency]:
         """Yields the limiters to clear. Dropped ones are then forgotten, because their store may end with the test."""
         live = list(self._limiters)
         yield from live

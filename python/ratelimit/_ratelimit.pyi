@@ -15,6 +15,7 @@ __all__ = [
     "DEFAULT_MAX_IDENTITIES",
     "DEFAULT_MAX_WAITERS",
     "NEVER",
+    "_DEFAULT_LEASE_MS",
     "_DEFAULT_MAX_PAUSE_MS",
     "_UNTRUSTED_FIELD",
     "Cluster",
@@ -29,8 +30,10 @@ __all__ = [
     "_Command",
     "_Handle",
     "_Increment",
+    "_Lease",
     "_Notifier",
     "_Outbox",
+    "_Places",
     "_Statuses",
     "_Terms",
     "__version__",
@@ -61,6 +64,7 @@ DEFAULT_MAX_IDENTITIES: int
 DEFAULT_MAX_WAITERS: int
 NEVER: int
 """The value in `DecisionArrays.retry_after_ms` when waiting cannot help."""
+_DEFAULT_LEASE_MS: int
 _DEFAULT_MAX_PAUSE_MS: int
 _UNTRUSTED_FIELD: str
 __version__: str
@@ -425,6 +429,36 @@ class _Call(Generic[_T]):
         """Routes wake-ups to `notifier`, tagged with `token`, instead of to the polling thread."""
     def cancel(self) -> None:
         """Drops the call. If it has no result yet, it takes no permits."""
+
+@final
+class _Places:
+    """A concurrency limit. Its methods return the result if it is available immediately, otherwise a `_Call`."""
+
+    def __new__(cls, limit: int, lease_ms: int, given: dict[str, Any]) -> Self: ...
+    @property
+    def limit(self) -> int: ...
+    @property
+    def is_shared(self) -> bool: ...
+    @property
+    def has_clock(self) -> bool: ...
+    def with_limit(self, limit: int) -> _Places: ...
+    def disabled(self) -> _Places: ...
+    def wide(self) -> _Handle:
+        """Returns the limiter whose grants are the leases. Never check through it."""
+    def acquire(self, key: Key, timeout: float | None) -> _Lease | _Call[_Lease]: ...
+    def in_flight(self, key: Key) -> int | _Call[int]: ...
+    def clear(self) -> _Call[None] | None: ...
+    def close(self) -> None: ...
+
+@final
+class _Lease:
+    """The result of an acquire, which holds a place unless it is a denial. Dropping it starts the release."""
+
+    @property
+    def decision(self) -> Decision: ...
+    def renew(self) -> _Call[None] | None:
+        """Returns the call that renews all leases through the user's client, unless it runs already."""
+    def release(self) -> _Call[None] | None: ...
 
 @final
 class _Outbox(Generic[_T]):
@@ -840,7 +874,11 @@ class _Terms:
     """A limiter's HTTP settings: its policy names, the headers to send, and the status when saturated."""
 
     def __new__(
-        cls, policies: str | Policy | Iterable[Policy], names: Sequence[str], fields: str, saturated_status: int
+        cls,
+        policies: str | Policy | Iterable[Policy] | _Places,
+        names: Sequence[str],
+        fields: str,
+        saturated_status: int,
     ) -> Self: ...
 
 @final

@@ -74,6 +74,11 @@ impl PendingCall {
         }
     }
 
+    /// Wraps a call for another thread or task, without polling it here.
+    pub(crate) fn unpolled(call: driver::Call<()>) -> PendingCall {
+        PendingCall::of(Converted(call.map(Ok), |()| None::<bool>))
+    }
+
     pub(crate) fn of(work: impl PollCall + 'static) -> PendingCall {
         let (work, process) = (Box::new(work), process_id());
         PendingCall(Mutex::new(State { work: Some(work), waker: None, parker: None, process }))

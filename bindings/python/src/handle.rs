@@ -336,7 +336,7 @@ impl Handle {
         Some(Handle { opening: Arc::clone(&inner.opening), views: inner.views.clone_ref(given.py()) })
     }
 
-    fn of(py: Python<'_>, opening: Arc<Opening>) -> Handle {
+    pub(crate) fn of(py: Python<'_>, opening: Arc<Opening>) -> Handle {
         exit::protect_thread();
         Handle { opening, views: PyDict::new(py).unbind() }
     }

@@ -1,5 +1,6 @@
 //! Core's HTTP functions for `ratelimit.web` and the paced clients, with Python's `bytes` and `str`.
 
+use crate::concurrency::Places;
 use crate::decision::Decision;
 use crate::failure::OrRaise;
 use crate::number::{below, integer};
@@ -80,7 +81,10 @@ impl Terms {
         let fields = fields.parse().or_raise(py)?;
         let saturated_status = integer(saturated_status, Field::SaturatedStatus)?;
         let options = TermsOptions { names, fields, saturated_status };
-        let terms = ratelimit_core::http::Terms::new(&policy::stack(policies)?, &options).or_raise(py)?;
+        let terms = match policies.cast::<Places>() {
+            Ok(places) => ratelimit_core::http::Terms::concurrency(places.get().limit(), &options).or_raise(py)?,
+            Err(_) => ratelimit_core::http::Terms::new(&policy::stack(policies)?, &options).or_raise(py)?,
+        };
         let warns = ratelimit_core::http::respond(&[AttachedLimit::not_asked(&terms)], &[]).warning.is_some();
         Ok(Terms { terms, warns })
     }

@@ -11,6 +11,7 @@ mod check;
 mod clock;
 mod cluster;
 mod command;
+mod concurrency;
 mod decision;
 mod decisions;
 mod exit;
@@ -49,6 +50,8 @@ mod _ratelimit {
     #[pymodule_export]
     use super::command::command;
     #[pymodule_export]
+    use super::concurrency::{Lease, Places};
+    #[pymodule_export]
     use super::decision::Decision;
     #[pymodule_export]
     use super::decisions::Decisions;
@@ -82,6 +85,8 @@ mod _ratelimit {
     const DEFAULT_DEADLINE_MS: u64 = ratelimit_core::driver::DEFAULT_DEADLINE_MS;
     #[pymodule_export]
     const DEFAULT_MAX_WAITERS: u32 = ratelimit_core::DEFAULT_MAX_WAITERS;
+    #[pymodule_export]
+    const _DEFAULT_LEASE_MS: u64 = ratelimit_core::concurrency::DEFAULT_LEASE_MS;
     #[pymodule_export]
     const _DEFAULT_MAX_PAUSE_MS: u64 = ratelimit_core::http::DEFAULT_MAX_PAUSE_MS;
     #[pymodule_export]

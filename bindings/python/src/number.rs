@@ -5,6 +5,7 @@ use crate::failure::raise;
 use pyo3::exceptions::{PyOverflowError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyFloat};
+use ratelimit_core::concurrency::Range;
 use ratelimit_core::driver::{Operation, parse_lockout};
 use ratelimit_core::{Error, Field};
 use std::time::Duration;
@@ -53,6 +54,15 @@ pub(crate) fn lockout_ms(given: &Bound<'_, PyAny>) -> PyResult<u64> {
         Problem::Range => parse_lockout(&text(given)).map_err(|error| raise(given.py(), &error)),
         Problem::Type => Err(PyTypeError::new_err(format!("lockout_ms is {}, must be an integer", text(given)))),
         Problem::Raised(error) => Err(error),
+    })
+}
+
+/// Reads a number of a concurrency limit. Core checks its range.
+pub(crate) fn of_range(given: &Bound<'_, PyAny>, range: Range) -> PyResult<u64> {
+    read(given).map_err(|problem| match problem {
+        Problem::Range => PyValueError::new_err(range.message(&text(given))),
+        Problem::Type => PyTypeError::new_err(range.message(&text(given))),
+        Problem::Raised(error) => error,
     })
 }
 

@@ -105,7 +105,12 @@ pub(crate) fn max_identities(given: &Bound<'_, PyAny>) -> PyResult<u64> {
 
 /// Logs a warning of a store.
 fn warn(text: &str) {
-    Python::attach(|py| warning::log(py, "store", text));
+    if tokio::runtime::Handle::try_current().is_ok() {
+        // The thread that renews leases must neither wait for the GIL nor enter an interpreter that is exiting.
+        log::warn!(target: "ratelimit", "{text}");
+    } else {
+        Python::attach(|py| warning::log(py, "store", text));
+    }
 }
 
 /// Converts an error from opening a store: the matching `OSError` for an I/O error, otherwise a `ValueError`.

@@ -83,6 +83,14 @@ fn clear(includes: fn(bool) -> bool) {
     ratelimit_any::Options::new().clear_memory();
 }
 
+pub(crate) fn is_disabled(warner: &fork::ForkWarner) -> bool {
+    warner.is_disabled() || lock(&SWITCHES).disabled != 0
+}
+
+pub(crate) fn test_clock() -> Option<Clock> {
+    lock(&SWITCHES).clock.clone()
+}
+
 impl Opened {
     /// Returns the handle that an operation runs on, after the fork warning if it is due.
     #[inline(always)]
@@ -92,7 +100,7 @@ impl Opened {
 
     #[cold]
     fn stand_in(&self, py: Python<'_>) -> PyResult<Cow<'_, Handle>> {
-        if !self.warner.is_disabled() && lock(&SWITCHES).disabled == 0 {
+        if !is_disabled(&self.warner) {
             return self.with_test_clock(py);
         }
         self.handle.disabled(Clock::system()).map(Cow::Owned).map_err(|error| raise_call(py, &error))
@@ -101,8 +109,7 @@ impl Opened {
     /// Returns a handle of the real counters, even if the limiter is disabled.
     pub(crate) fn with_test_clock(&self, py: Python<'_>) -> PyResult<Cow<'_, Handle>> {
         self.warner.warn_if_forked(py);
-        let clock = lock(&SWITCHES).clock.clone();
-        match clock.filter(|_| !self.has_clock && !self.handle.is_shared()) {
+        match test_clock().filter(|_| !self.has_clock && !self.handle.is_shared()) {
             Some(clock) => self.handle.with_clock(clock).map(Cow::Owned).map_err(|error| raise_call(py, &error)),
             None => Ok(Cow::Borrowed(&self.handle)),
         }

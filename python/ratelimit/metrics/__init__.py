@@ -11,6 +11,7 @@ A limiter and its views report the same numbers, so register only the limiter.
 from collections.abc import Iterator, Mapping
 
 from .._cluster import ClusterStatus
+from .._concurrency import Concurrency
 from .._handle import Handle
 
 DECISIONS = "ratelimit_decisions"
@@ -28,20 +29,20 @@ CLUSTER_ROLE = "ratelimit_cluster_role"
 CLUSTER_ROLE_SAYS = "1 for this process's role in the cluster: leader or follower. Both are 0 without a leader."
 
 
-def _cluster_statuses(limiters: Mapping[str, Handle]) -> Iterator[tuple[str, ClusterStatus]]:
+def _cluster_statuses(limiters: Mapping[str, Handle | Concurrency]) -> Iterator[tuple[str, ClusterStatus]]:
     for name, limiter in list(limiters.items()):
         if fields := limiter._cluster_status():
             yield name, ClusterStatus(*fields)
 
 
-def _cluster_members(limiters: Mapping[str, Handle]) -> Iterator[tuple[dict[str, str], int]]:
+def _cluster_members(limiters: Mapping[str, Handle | Concurrency]) -> Iterator[tuple[dict[str, str], int]]:
     """Yields the labels and the value of each sample of `CLUSTER_MEMBERS`."""
     for name, status in _cluster_statuses(limiters):
         yield {"limiter": name, "state": "connected"}, len(status.connected)
         yield {"limiter": name, "state": "missing"}, len(status.missing)
 
 
-def _cluster_roles(limiters: Mapping[str, Handle]) -> Iterator[tuple[dict[str, str], int]]:
+def _cluster_roles(limiters: Mapping[str, Handle | Concurrency]) -> Iterator[tuple[dict[str, str], int]]:
     """Yields the labels and the value of each sample of `CLUSTER_ROLE`."""
     for name, status in _cluster_statuses(limiters):
         yield {"limiter": name, "role": "leader"}, int(status.is_leader)

@@ -12,6 +12,7 @@ from typing import Any
 from prometheus_client import Counter, Gauge, Metric, values
 from prometheus_client.multiprocess import MultiProcessCollector, mark_process_dead
 
+from .._concurrency import Concurrency
 from .._handle import Handle, Stats
 from . import (
     CLUSTER_MEMBERS,
@@ -41,7 +42,7 @@ class Publisher:
 
     def __init__(self, path: str) -> None:
         self._path = path
-        self._limiters: ChainMap[str, Handle] = ChainMap()
+        self._limiters: ChainMap[str, Handle | Concurrency] = ChainMap()
         self._decisions = Counter(DECISIONS, DECISIONS_SAYS, ["limiter", "kind"], registry=None)
         self._degraded = Counter(DEGRADED, DEGRADED_SAYS, ["limiter", "reason"], registry=None)
         # The maximum, because the fullest worker saturates first, and all workers see the same keys of a file store.
@@ -57,13 +58,13 @@ class Publisher:
                 (CLUSTER_ROLE, CLUSTER_ROLE_SAYS, "role"),
             )
         )
-        self._published: dict[str, tuple[Handle, Stats]] = {}
+        self._published: dict[str, tuple[Handle | Concurrency, Stats]] = {}
         """Each limiter's statistics as last published. A child inherits them, and so adds only its own decisions."""
         self._gauges: set[Gauge] = set()
         self._lock = allocate_lock()
         self._has_started = self._has_failed = self._has_ended = False
 
-    def add(self, limiters: Mapping[str, Handle]) -> None:
+    def add(self, limiters: Mapping[str, Handle | Concurrency]) -> None:
         """Publishes a mapping from now on. If a name is in several mappings, the latest counts."""
         with self._lock:
             # Dropping the mappings that this one hides keeps a collector per scrape from leaking.

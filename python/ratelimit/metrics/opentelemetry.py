@@ -8,6 +8,7 @@ from weakref import WeakKeyDictionary
 from opentelemetry.metrics import CallbackOptions, Meter, Observation, get_meter
 
 from .. import _ratelimit
+from .._concurrency import Concurrency
 from .._handle import Handle
 from . import (
     CLUSTER_MEMBERS,
@@ -30,14 +31,14 @@ from . import (
 
 logger = logging.getLogger("ratelimit")
 
-_Mappings = list[Mapping[str, Handle]]
+_Mappings = list[Mapping[str, Handle | Concurrency]]
 
 _observed: WeakKeyDictionary[Meter, _Mappings] = WeakKeyDictionary()
 """What each meter reports. OpenTelemetry ignores the callbacks of an instrument that it already has."""
 _lock = Lock()
 
 
-def observe(limiters: Mapping[str, Handle], meter: Meter | None = None) -> None:
+def observe(limiters: Mapping[str, Handle | Concurrency], meter: Meter | None = None) -> None:
     """Registers observable instruments that report the limiters' statistics to OpenTelemetry.
 
     A later call adds its limiters. One that reuses a name replaces the earlier limiter, with a `metrics` warning.
@@ -85,7 +86,7 @@ def _identity(meter: Meter) -> object:
     return getattr(meter, "_real_meter", meter) or (meter.name, meter.version, meter.schema_url)
 
 
-def _merged(mappings: _Mappings) -> dict[str, Handle]:
+def _merged(mappings: _Mappings) -> dict[str, Handle | Concurrency]:
     return {name: limiter for mapping in list(mappings) for name, limiter in list(mapping.items())}
 
 

@@ -7,6 +7,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 from prometheus_client.multiprocess import MultiProcessCollector
 from prometheus_client.registry import REGISTRY, Collector, CollectorRegistry
 
+from .._concurrency import Concurrency
 from .._handle import Handle
 from . import (
     CLUSTER_MEMBERS,
@@ -29,7 +30,7 @@ from . import (
 from ._multiprocess import publisher
 
 
-def register(limiters: Mapping[str, Handle], registry: CollectorRegistry = REGISTRY) -> None:
+def register(limiters: Mapping[str, Handle | Concurrency], registry: CollectorRegistry = REGISTRY) -> None:
     """Reports the limiters' statistics to Prometheus, from one process or from several workers. Call it once.
 
     It is short for `registry.register(LimiterCollector(limiters))`.
@@ -72,7 +73,7 @@ class LimiterCollector(Collector):
         1
     """
 
-    def __init__(self, limiters: Mapping[str, Handle]) -> None:
+    def __init__(self, limiters: Mapping[str, Handle | Concurrency]) -> None:
         _validate(limiters)
         self._limiters = limiters
         if publisher is not None:

@@ -63,12 +63,22 @@ def use_clock(clock: ManualClock | Callable[[], int] | None = None) -> Iterator[
     """
     block, clock = object(), _wall_clock_ms if clock is None else clock
     _set_clock(clock)
+    _free_places(with_own_clock=False)
     _clocks[block] = clock
     try:
         yield
     finally:
         del _clocks[block]
         _set_clock(next(reversed(_clocks.values()), None))
+        _free_places(with_own_clock=False)
+
+
+def _free_places(*, with_own_clock: bool) -> None:
+    from .._concurrency import in_memory
+
+    for jobs in list(in_memory):
+        if with_own_clock or not jobs._places.has_clock:
+            jobs.clear()
 
 
 def _wall_clock_ms() -> int:
@@ -93,6 +103,7 @@ def clear_limits(*, everything: bool = False) -> None:
         group._open_if_configured()
     if everything:
         _clear_memory()
+        _free_places(with_own_clock=True)
     if in_use.has_overflowed:
         report_once("not_cleared: a plan function has returned too many limits for clear_limits. Keep those limiters")
     for limiter in in_use.to_clear():

@@ -3,12 +3,13 @@
 from threading import Lock
 from typing import TYPE_CHECKING, Literal, TypeAlias
 
+from .._lease import Lease
 from .._limiter import Key
 from .._ratelimit import Decision, _Terms
 from ._function import Callback
 from ._limiters import AnyLimiter, only_counts
 from ._report import report_once
-from ._settling import MAX_COST, Outcome, needs_loop, roll_back, settle, settle_now
+from ._settling import MAX_COST, Outcome, needs_loop, roll_back, rolled_back, settle, settle_now
 
 if TYPE_CHECKING:
     from ._rule import Rule
@@ -38,6 +39,17 @@ class Charge:
     state: State = "held"
     is_served = False
     """Whether the decorated function that it paid for has run, which rules out a rollback."""
+    lease: Lease | None = None
+    """The place in a concurrency limit, which is never refunded or settled."""
+
+    async def roll_back(self, decision: Decision, can_wait: bool) -> Decision:
+        if self.lease is None:
+            return await roll_back(self.limiter, self.key, decision, can_wait)
+        if can_wait:
+            await self.lease.arelease()
+        else:
+            self.lease.release()
+        return rolled_back(decision)
 
 
 class Charges:
@@ -50,6 +62,8 @@ class Charges:
     may_refund = False
     """Whether the status matters: a charge has a `refund_if` or is due, or a denial is withdrawn."""
     has_dry_run = False
+    leases: tuple[Lease, ...] = ()
+    """The places that the request has taken, outermost first."""
 
     def __init__(self) -> None:
         self.charges: list[Charge] = []
@@ -71,18 +85,27 @@ class Charges:
             can_roll_back = not charge.is_served and not only_counts(charge.limiter)
             if charge.decision and can_roll_back and self._change(charge, ("held",), "closed"):
                 try:
-                    shown = await roll_back(charge.limiter, charge.key, charge.decision, can_wait)
+                    shown = await charge.roll_back(charge.decision, can_wait)
                     for index, (terms, decision) in enumerate(self.attached):
                         if decision is charge.decision:
                             self.attached[index] = terms, shown
                 finally:
                     await self.roll_back(can_wait)
 
+    async def release(self) -> None:
+        """Releases all places, even if the task is cancelled while one release is in flight."""
+        try:
+            for lease in self.leases:
+                await lease.arelease()
+        finally:
+            for lease in self.leases:
+                lease.abandon()
+
     async def refund_by_status(self, status: int, can_wait: bool) -> None:
         """Applies each limit's `refund_if` to the handler's response. The refunds are then due."""
         for charge in self.charges:
             refund_if = charge.rule.refund_if
-            if refund_if is None or not charge.decision or charge.state != "held":
+            if refund_if is None or not charge.decision or charge.state != "held" or charge.lease:
                 continue
             if await should_refund(refund_if, status, can_wait) and self._change(charge, ("held",), "refunded"):
                 self._postpone(charge, None)

@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterable
 from typing import Any, TypeAlias
 
+from .._concurrency import Concurrency
 from .._disabled import always_allowing
 from .._in_use import InUse
 from .._limiter import Limiter
@@ -16,6 +17,8 @@ AnyLimiter: TypeAlias = Limiter | SharedLimiter
 
 STORE_OPTIONS = ("store", "on_store_error", "deadline_ms")
 LIMITER_OPTIONS = ("max_identities", "clock", "lockout_ms", *STORE_OPTIONS)
+RATE_OPTIONS = ("cost", "refund_if", "lockout_ms")
+"""These do not apply to a concurrency limit."""
 
 in_use = InUse()
 """The limiters of every `RateLimit`, so that `ratelimit.testing` can clear them."""
@@ -50,6 +53,9 @@ class Limiters:
             return shared(policies, name=self._name + suffix, **self.options)
         return Limiter(policies, **self.options)
 
+    def make_concurrency(self, limit: int) -> Concurrency:
+        return Concurrency(limit, name=self._name, **self.options)
+
     def of_plan(self, given: Policies) -> AnyLimiter:
         """Returns the one limiter for these policies, however they are spelled. Thread-safe."""
         policies = Limiter(given, max_identities=1).policies
@@ -71,12 +77,17 @@ class IdleLimiters(Limiters):
         name = f"{self._name}{suffix} (off)"
         return always_allowing(shared(policies, name=name, **self.options | {"store": "memory://"}))
 
+    def make_concurrency(self, limit: int) -> Concurrency:
+        jobs = Concurrency(limit, name=f"{self._name} (off)", **self.options | {"store": "memory://"})
+        jobs._places = jobs._places.disabled()
+        return jobs
 
-def only_counts(limiter: AnyLimiter) -> bool:
+
+def only_counts(limiter: AnyLimiter | Concurrency) -> bool:
     """Returns whether the store is a function, which supports neither refunds nor resets."""
     return isinstance(limiter, SharedLimiter) and limiter.only_counts
 
 
-def has_async_client(limiter: AnyLimiter) -> bool:
+def has_async_client(limiter: AnyLimiter | Concurrency) -> bool:
     """Returns whether the store is a user-supplied Redis client that needs an event loop."""
     return any(client._is_async for client in limiter._clients)

@@ -4,7 +4,6 @@ from collections.abc import Mapping
 from typing import Any
 from weakref import WeakValueDictionary
 
-from ._function import Callback
 from ._report import report_once
 from ._rule import Rule
 
@@ -27,7 +26,7 @@ def shared_by_name(rule: Rule, scope: Mapping[str, Any]) -> Rule:
         if "route_handler" in scope and not getattr(scope["route_handler"], "middleware", True):
             report_once(SPLIT_OVER_ROUTES)
         return rule
-    policies = None if isinstance(limit, Callback) else limit.policies
+    policies = getattr(limit, "policies", None)
     first = first_rules.setdefault((id(scope["app"]), name, policies), rule)
     if (first.limiters.options, first.dry_run) != (rule.limiters.options, rule.dry_run):
         report_once(

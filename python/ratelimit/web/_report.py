@@ -8,8 +8,6 @@ from collections.abc import Callable
 from dis import opname
 from types import FrameType
 
-from .._limiter import Limiter
-
 logger = logging.getLogger("ratelimit")
 reported: set[str] = set()
 
@@ -26,10 +24,10 @@ LIMITER_PER_REQUEST = (
     "limiter_per_request: a new limiter is made again and again, and each starts to count at 0. Make it once, at the "
     "top of a module"
 )
-made: "deque[weakref.ref[Limiter]]" = deque(maxlen=TRACKED_LIMITERS)
+made: "deque[weakref.ref[object]]" = deque(maxlen=TRACKED_LIMITERS)
 
 
-def track_limiter(limiter: Limiter) -> None:
+def track_limiter(limiter: object) -> None:
     """Records an attached limiter. Warns if all recent ones were collected, which suggests one per request."""
     if len(made) == TRACKED_LIMITERS and all(other() is None for other in made):
         report_once(LIMITER_PER_REQUEST)

@@ -4,6 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, MutableMapping
 from typing import Any
 
+from .._lease import Lease
 from .routes import NO_ROUTE, Route
 
 
@@ -64,6 +65,9 @@ class Request(ABC):
     def is_on_way_in(self) -> bool:
         """Returns whether the limit is a middleware or belongs to the route. Otherwise the handler is running."""
         return True
+
+    def release_at_end(self, lease: Lease) -> None:  # noqa: B027
+        """Has the framework release a place after the response. The ASGI and WSGI middleware do that themselves."""
 
     def is_preflight(self) -> bool:
         """Returns whether this is a CORS preflight request."""

@@ -3,6 +3,7 @@
 from typing import Any, TypeAlias, cast
 from weakref import WeakKeyDictionary
 
+from .._concurrency import Concurrency
 from .._handle import Handle
 from .._limiter import Limiter
 from .._ratelimit import Decision, Policy, _denies_missing_key, _Terms
@@ -11,7 +12,7 @@ from .._store import is_async
 from ._charges import Charge
 from ._dry_run import DryRunLog, warn_of_shared_counters
 from ._function import Callback
-from ._limiters import AnyLimiter, Limiters, has_async_client, in_use, only_counts
+from ._limiters import RATE_OPTIONS, AnyLimiter, Limiters, has_async_client, in_use, only_counts
 from ._report import report_once, track_limiter
 from ._request import Request
 from ._workers import warn_of_workers
@@ -19,7 +20,8 @@ from .exchange import Denial, Exchange
 from .keys import by_ip, source_of
 from .options import Options, methods_of, refunds_of
 
-Attached: TypeAlias = tuple[AnyLimiter, _Terms, bool]
+AnyLimit: TypeAlias = AnyLimiter | Concurrency
+Attached: TypeAlias = tuple[AnyLimit, _Terms, bool]
 """A limiter, its HTTP settings, and whether other processes can share its counters."""
 
 ACHECK = Handle.acheck
@@ -31,7 +33,7 @@ NOT_INHERITED = ("name", "names", "skip")
 class Rule:
     """A limiter, or a plan function that selects one, with the options for counting a request."""
 
-    def __init__(self, limit: AnyLimiter | Callback, limiters: Limiters, options: Options) -> None:
+    def __init__(self, limit: AnyLimit | Callback, limiters: Limiters, options: Options) -> None:
         self.limit = limit
         self.limiters = limiters
         self.options = options
@@ -52,7 +54,7 @@ class Rule:
         self.per_route = options.get("per_route", False)
         self.methods = methods_of(options.get("methods"))
         self._by_policies: dict[object, Attached] = {}
-        self._by_limiter: WeakKeyDictionary[AnyLimiter, _Terms] = WeakKeyDictionary()
+        self._by_limiter: WeakKeyDictionary[AnyLimit, _Terms] = WeakKeyDictionary()
         self._by_rule: WeakKeyDictionary[Rule, Rule] = WeakKeyDictionary()
         self._attached = None if isinstance(limit, Callback) else self._attach(limit)
 
@@ -83,6 +85,15 @@ class Rule:
             return await self._decide_without_key(request, exchange, attached)
         if self.per_route:
             key = (request.route().name, *key) if isinstance(key, tuple) else (request.route().name, key)
+        if type(limiter) is SharedLimiter:
+            # `memory://` never waits, so it needs no `acheck` unless a test or a tracer has patched that.
+            is_awaited = is_shared or getattr(limiter.acheck, "__func__", None) is not ACHECK
+        elif type(limiter) is Limiter:
+            is_awaited = False
+        elif isinstance(limiter, Concurrency):
+            return None if exchange.is_preview else await self._hold(request, exchange, limiter, terms, key)
+        else:
+            is_awaited = isinstance(limiter, SharedLimiter)
         cost = self._cost
         if not isinstance(cost, int):
             cost = await cost.call(request.can_wait, request.given())
@@ -97,11 +108,6 @@ class Rule:
             if self.dry_run or only_counts(limiter) or (decision := limiter.peek(key, cost)):
                 return None
             return await exchange.deny(request, (terms, decision), key)
-        if type(limiter) is SharedLimiter:
-            # `memory://` never waits, so it needs no `acheck` unless a test or a tracer has patched that.
-            is_awaited = is_shared or getattr(limiter.acheck, "__func__", None) is not ACHECK
-        else:
-            is_awaited = type(limiter) is not Limiter and isinstance(limiter, SharedLimiter)
         if is_awaited and request.can_wait:
             decision = await limiter.acheck(key, cost)
         else:
@@ -122,10 +128,31 @@ class Rule:
             return None
         charge.state = "closed"
         denial = await exchange.deny(request, (terms, decision), key)
-        if self._on_denied is not None:
-            custom = await self._on_denied.call(request.can_wait, request.given(), decision)
-            denial = exchange.denial = denial._replace(custom=custom)
-        return denial
+        return denial if self._on_denied is None else await customize(denial, self._on_denied, request, exchange)
+
+    async def _hold(
+        self, request: Request, exchange: Exchange, jobs: Concurrency, terms: _Terms, key: Any
+    ) -> Denial | None:
+        """Takes a place until the end of the response, without waiting for one."""
+        lease = await jobs._aacquire(key, 0) if request.can_wait else jobs._acquire(key, 0)
+        charge, decision = Charge(), lease.decision
+        charge.rule, charge.owners, charge.limiter, charge.key = self, (), jobs._wide, key
+        charge.decision, charge.lease = decision, lease
+        exchange.charges.append(charge)
+        exchange.has_dry_run = exchange.has_dry_run or self.dry_run
+        if exchange.has_dry_run and jobs._has_store:
+            warn_of_shared_counters(exchange.charges)
+        if decision:
+            exchange.leases += (lease,)
+            request.release_at_end(lease)
+            if not self.dry_run:
+                exchange.attached.append((terms, decision))
+        elif self.dry_run:
+            self._dry_run_log.write(self.name_of(jobs), request, decision)
+        else:
+            denial = await exchange.deny(request, (terms, decision), key)
+            return denial if self._on_denied is None else await customize(denial, self._on_denied, request, exchange)
+        return None
 
     async def try_out(self, request: Request, exchange: Exchange, owners: tuple[object, ...]) -> Denial | None:
         """Decides as a dry run, which must not change the response even if one of its functions fails."""
@@ -147,11 +174,11 @@ class Rule:
             self._reserve_names(exchange, self._attached[1])
         return None
 
-    def name_of(self, limiter: AnyLimiter, decision: Decision | None = None) -> str:
+    def name_of(self, limiter: AnyLimit, decision: Decision | None = None) -> str:
         """Returns the limit's name for a log, or with `names` that of the deciding policy."""
         if names := list(self.options.get("names", ())):
             return names[0 if decision is None else decision.policy]
-        return self.options.get("name") or (limiter.name if isinstance(limiter, SharedLimiter) else "default")
+        return self.options.get("name") or own_name(limiter) or "default"
 
     def _reserve_names(self, exchange: Exchange, terms: _Terms) -> None:
         """Records a limit that was not checked, so that later ones keep their names. A dry run has none in headers."""
@@ -169,20 +196,26 @@ class Rule:
         self._reserve_names(exchange, terms)
         return None
 
-    def _attach(self, limiter: AnyLimiter) -> Attached:
+    def _attach(self, limiter: AnyLimit) -> Attached:
         original = limiter._original or limiter
         if isinstance(original, Limiter) and not original._is_shared:
             track_limiter(original)
+        if isinstance(original, Concurrency):
+            if not original._has_store:
+                track_limiter(original)
+            for name in rate_options(self.options):
+                report_once(f"ignored_option: {name} has no effect when a plan function returns a concurrency limit")
         if only_counts(original):
             self._require_no_refund()
         in_use.add(original, self.limiters.group or (self if isinstance(self.limit, Callback) else None))
         return limiter, self._terms_of(limiter), limiter._is_shared
 
-    def _terms_of(self, limiter: AnyLimiter) -> _Terms:
-        name, policies = self.options.get("name"), limiter.policies
-        if isinstance(limiter, SharedLimiter):
-            name = name or limiter.name
-        names, count = list(self.options.get("names", ())), len(policies)
+    def _terms_of(self, limiter: AnyLimit) -> _Terms:
+        name, names = self.options.get("name"), list(self.options.get("names", ()))
+        if own := own_name(limiter):
+            name = name or own
+        policies = limiter._places if isinstance(limiter, Concurrency) else limiter.policies
+        count = len(policies) if isinstance(policies, tuple) else 1
         if name is not None and not names:
             names = [name] if count == 1 else [f"{name}-{index}" for index in range(count)]
         return self._terms(policies, names)
@@ -229,7 +262,7 @@ class Rule:
             return self._by_policies.get(text) or self._by_policies.setdefault(
                 text, self._attach(self.limiters.of_plan(text))
             )
-        if isinstance(chosen, (Limiter, SharedLimiter)):
+        if isinstance(chosen, (Limiter, SharedLimiter, Concurrency)):
             return self._read_limiter(chosen)
         if not isinstance(getattr(chosen, "_rule", None), Rule):
             raise TypeError(f"limit returned {type(chosen).__name__}, must return text, a Limiter, a RateLimit or None")
@@ -238,15 +271,16 @@ class Rule:
         rule = chosen._rule
         return self._by_rule.get(rule) or self._by_rule.setdefault(rule, self._complete(rule))
 
-    def _read_limiter(self, chosen: AnyLimiter) -> Attached:
+    def _read_limiter(self, chosen: AnyLimit) -> Attached:
         """Resolves a limiter or view."""
         terms = self._by_limiter.get(chosen)
         if terms is None:
             original = chosen._original or chosen
             if original not in self._by_limiter:
-                if isinstance(original, Limiter):
+                if isinstance(original, Limiter) or (isinstance(original, Concurrency) and not original._has_store):
                     self._check_store_of(original)
-                self._check_lockout(original._lockout_ms)
+                if not isinstance(original, Concurrency):
+                    self._check_lockout(original._lockout_ms)
                 self._check_failures_of(original)
                 self._by_limiter[original] = self._attach(original)[1]
             terms = self._by_limiter[chosen] = self._terms_of(chosen)
@@ -278,14 +312,14 @@ class Rule:
                 "Give lockout_ms to that limit or its limiter"
             )
 
-    def _check_failures_of(self, chosen: AnyLimiter) -> None:
+    def _check_failures_of(self, chosen: AnyLimit) -> None:
         if chosen._fails_open and self.limiters.options.get("on_store_error", "allow") != "allow":
             report_once(
                 f"ignored_option: on_store_error is for texts, but {self.limit} returned a limit that allows all "
                 "requests while its store is down. Give on_store_error to that limit, or to shared(...)"
             )
 
-    def _check_store_of(self, chosen: AnyLimiter | Callback) -> None:
+    def _check_store_of(self, chosen: AnyLimit | Callback) -> None:
         if "store" in self.limiters.options and (isinstance(chosen, Callback) or not chosen._is_shared):
             report_once(
                 f"ignored_option: store is for texts, but {self.limit} returned a limit that counts in this process. "
@@ -295,7 +329,13 @@ class Rule:
 
 def rule_of(limit: Any, limiters: Limiters, options: Options) -> Rule:
     """Builds the rule for the arguments of a `RateLimit`, and raises what its first request would raise."""
-    if isinstance(limit, (Limiter, SharedLimiter)):
+    if isinstance(limit, Concurrency):
+        for name in rate_options(options):
+            raise TypeError(f"{name} does not apply to a concurrency limit; leave it out")
+        if limiters.options:
+            raise TypeError(f"limit is a Concurrency already, so give {' and '.join(limiters.options)} to it")
+        rule = Rule(limit, limiters, options)
+    elif isinstance(limit, (Limiter, SharedLimiter)):
         if limiters.options:
             named = [name for name in ("store", "lockout_ms") if name in limiters.options]
             given = " and ".join(named or ["max_identities", "clock"])
@@ -309,6 +349,20 @@ def rule_of(limit: Any, limiters: Limiters, options: Options) -> Rule:
     if isinstance(cost := options.get("cost"), int):
         Limiter("1/day").peek("any", cost)
     return rule
+
+
+async def customize(denial: Denial, on_denied: Callback, request: Request, exchange: Exchange) -> Denial:
+    custom = await on_denied.call(request.can_wait, request.given(), denial.decision)
+    denial = exchange.denial = denial._replace(custom=custom)
+    return denial
+
+
+def rate_options(options: Options) -> list[str]:
+    return [name for name in RATE_OPTIONS if options.get(name) is not None]
+
+
+def own_name(limiter: AnyLimit) -> str | None:
+    return None if isinstance(limiter, Limiter) else limiter.name
 
 
 def optional(option: str, function: Any) -> Callback | None:

@@ -32,6 +32,11 @@ async def roll_back(limiter: AnyLimiter, key: Key, decision: Decision, can_wait:
         return wait_for(roll_back(limiter, key, decision, True))
     else:
         finish(limiter._undo(key, decision), limiter)
+    return rolled_back(decision)
+
+
+def rolled_back(decision: Decision) -> Decision:
+    """Returns what the headers show for a decision that was rolled back."""
     if decision.decided_by == "nobody":
         return decision
     return Decision(

@@ -6,7 +6,9 @@ import traceback
 from collections.abc import Awaitable, Callable, MutableMapping
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from .._concurrency import Concurrency
 from .._guard import RateLimited
+from .._lease import Lease
 from .._limiter import Limiter
 from .._shared import SharedLimiter
 from ..exception import RateLimitException
@@ -84,6 +86,15 @@ class AsgiRequest(ScopeRequest):
             report_once(NO_ROUTES)
         return route or NO_ROUTE
 
+    def release_at_end(self, lease: Lease) -> None:
+        if NAME in self._scope and self._scope[NAME].will_flush:
+            return
+        # There is no middleware. Recent versions of FastAPI unwind this stack after the response.
+        if (stack := self._scope.get("fastapi_middleware_astack")) is None:
+            lease.abandon()
+            raise TypeError("a concurrency limit must see the response end: app.add_middleware(RateLimitMiddleware)")
+        stack.push_async_callback(lease.arelease)
+
 
 def is_routed(scope: Scope) -> bool:
     """Returns whether the request has reached its endpoint, rather than just a mounted application."""
@@ -142,7 +153,7 @@ class RateLimitMiddleware:
     def __init__(
         self,
         app: App,
-        limit: "RateLimit | Limiter | SharedLimiter | Policies | Callable[..., Any] | None" = NOT_GIVEN,
+        limit: "RateLimit | Limiter | SharedLimiter | Concurrency | Policies | Callable[..., Any] | None" = NOT_GIVEN,
         **options: "Unpack[Options]",
     ) -> None:
         self.app = app
@@ -151,7 +162,7 @@ class RateLimitMiddleware:
         """The application-wide `RateLimit`, or None."""
         self._error: Exception | None = None
         self._on_first_use = None
-        self._creates_limiter = not isinstance(limit, (RateLimit, Limiter, SharedLimiter))
+        self._creates_limiter = not isinstance(limit, (RateLimit, Limiter, SharedLimiter, Concurrency))
         if limit is None and not options:
             report_once(LIMIT_IS_NONE)
         try:
@@ -223,6 +234,8 @@ class RateLimitMiddleware:
                 if exchange.due:
                     exchange.stop_flushing()
                 scope[FINISHED] = scope.pop(NAME, None)
+                if exchange.leases:
+                    await exchange.release()
 
     def _responder(self, denial: Denial, scope: Scope) -> App:
         """Returns the application that sends a denial, through the 429 handler if there is one."""

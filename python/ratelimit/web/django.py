@@ -15,10 +15,13 @@ from django.views import View
 from django.views.static import serve
 
 from .._guard import RateLimited
+from .._lease import Lease
 from ..exception import RateLimitException
+from ._django_leases import release_with
 from ._django_routes import Role, class_and_action, instance_of, markable, operation_of, plain_route, role_of
 from ._django_settings import check_setting_is_used, group, limit_of_settings
 from ._function import run
+from ._held_body import release
 from ._report import report_once
 from ._request import EnvironRequest, Header, ScopeRequest, carrier
 from ._results import Results, clear_suspicion, is_suspect, results_of, suspect, warn_of_helper
@@ -53,6 +56,10 @@ class DjangoRequest(EnvironRequest):
             if b",".join(separate) == joined[0]:
                 return separate
         return joined
+
+    def release_at_end(self, lease: Lease) -> None:
+        # REST framework wraps Django's request.
+        release_with(getattr(self._given, "_request", self._given), lease)
 
     def find_route(self) -> Route:
         request = self._given
@@ -320,6 +327,12 @@ async def handle_request(
             if exchange.due:
                 await exchange.flush(can_wait)
             exchange.stop_flushing()
+            # A test has called the view directly, so nobody will close the request.
+            if exchange.leases and decorated and getattr(request, "resolver_match", None) is None:
+                if can_wait:
+                    await exchange.release()
+                else:
+                    release(exchange.leases)
 
 
 def respond(request: HttpRequest, raised: AnsweredRequest) -> Any:

@@ -11,14 +11,16 @@ from threading import Lock
 from types import SimpleNamespace
 from typing import Any, ParamSpec, TypeVar, cast
 
-from flask import Blueprint, Flask, Response, after_this_request, current_app, has_request_context, request
+from flask import Blueprint, Flask, Response, after_this_request, current_app, g, has_request_context, request
 from flask.signals import request_started, request_tearing_down
 from flask.views import View
 from werkzeug.exceptions import HTTPException, TooManyRequests
 
 from .._guard import RateLimited
+from .._lease import Lease
 from ..exception import RateLimitException
 from ._function import is_loop_running, run
+from ._held_body import holding, release
 from ._report import report_once
 from ._request import EnvironRequest
 from ._targets import FOR_ONE_VIEW
@@ -33,6 +35,9 @@ wrappers: "weakref.WeakKeyDictionary[Any, weakref.ref[Any]]" = weakref.WeakKeyDi
 """Maps each function decorated with `limit.flask` to its rate-limited wrapper."""
 checked_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
 bypassing_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
+
+LEASES = "_ratelimit_leases"
+"""Where `g` keeps the leases until a body takes them. A request context that is copied to a thread has another `g`."""
 
 HAS_SIGNALS = hasattr(request_started, "receivers")
 """Before Flask 2.3, signals need the optional package blinker."""
@@ -70,6 +75,19 @@ class FlaskRequest(EnvironRequest):
         handlers = [view, getattr(view_class, "dispatch_request", None), handler_of(view_class, self.method)]
         handlers += chain.from_iterable(current_app.before_request_funcs.values())
         return any(undecorated(handler) is undecorated(self.function) for handler in handlers)
+
+    def release_at_end(self, lease: Lease) -> None:
+        g.setdefault(LEASES, []).append(lease)
+        after_this_request(hold_during_stream)
+        if not HAS_SIGNALS:
+            replace_signals(cast(Any, current_app)._get_current_object())
+
+
+def hold_during_stream(response: Response) -> Response:
+    """Hands the leases over to a streamed body. Werkzeug would skip `call_on_close` for a file."""
+    if not response.is_sequence and LEASES in g:
+        response.response = holding(response.response, g.pop(LEASES))
+    return response
 
 
 class RefusedRequest(TooManyRequests):
@@ -328,6 +346,8 @@ def settle_due_charges(_: object, **__: Any) -> None:
     """Settles what `add_headers` did not: in debug and testing mode, a view's exception leaves no response."""
     if exchange := request.environ.get(NAME):
         exchange.stop_flushing()
+        if exchange.leases:
+            release(g.pop(LEASES, ()))
 
 
 if HAS_SIGNALS:

@@ -6,10 +6,11 @@ from threading import RLock
 from typing import TYPE_CHECKING, Any, cast
 from weakref import WeakSet
 
+from .._concurrency import Concurrency
 from .._limiter import Limiter
 from .._ratelimit import Policy
 from .._shared import SharedLimiter
-from ._limiters import LIMITER_OPTIONS, IdleLimiters, Limiters, Policies, in_use
+from ._limiters import LIMITER_OPTIONS, RATE_OPTIONS, IdleLimiters, Limiters, Policies, in_use
 from ._report import report_once
 from ._request import Request
 from ._rule import Rule, rule_of
@@ -77,7 +78,9 @@ class Limits:
         self._configuration = Configuration(self, defaults, is_open=False)
         groups.add(self)
 
-    def limit(self, limit: "Policies | Limiter | SharedLimiter | Plans", **options: "Unpack[Options]") -> RateLimit:
+    def limit(
+        self, limit: "Policies | Limiter | SharedLimiter | Concurrency | Plans", **options: "Unpack[Options]"
+    ) -> RateLimit:
         """Creates a `RateLimit` that follows the group's configuration.
 
         Args:
@@ -110,6 +113,23 @@ class Limits:
             TypeError: An option is unknown or has the wrong type.
         """
         return self._opened().limiter_of(policies, name, options)
+
+    def concurrency(self, limit: int, /, *, name: str, **options: Any) -> Concurrency:
+        """Returns a concurrency limit in the group's store.
+
+        Call it where you use the limit, or in a plan function. The result is cached, and one that you keep does not
+        follow `configure`.
+
+        Args:
+            limit: The number of places per key, 0 to 1,000. All limits of one name share their leases.
+            name: The name of the leases in the store.
+            **options: The options of `ratelimit.Concurrency`, which win over the group's.
+
+        Raises:
+            ValueError: The limit or an option is invalid.
+            TypeError: An option is unknown or has the wrong type.
+        """
+        return self._opened().concurrency_of(name, options).with_limit(limit)
 
     def configure(self, **options: "Unpack[GroupOptions]") -> None:
         """Sets the group's options, on top of the constructor's, and opens the store.
@@ -201,14 +221,16 @@ class Configuration:
         self.is_open = is_open
         self.is_active = is_open and self.is_enabled
         self._limiters: dict[object, SharedLimiter] = {}
+        self._concurrencies: dict[object, Concurrency] = {}
         # Raises here what the group's first limit would raise.
         probe = self._complete({"name": "group"})
         rule_of("1/day", IdleLimiters(probe), probe)
         self._factory(probe).make("1/day", "-probe")
 
     def rule_of(self, limit: Any, own: Options) -> Rule:
-        if isinstance(limit, (Limiter, SharedLimiter)):
-            inherited = {name: value for name, value in self.defaults.items() if name not in LIMITER_OPTIONS}
+        if isinstance(limit, (Limiter, SharedLimiter, Concurrency)):
+            left_out = LIMITER_OPTIONS + (RATE_OPTIONS if isinstance(limit, Concurrency) else ())
+            inherited = {name: value for name, value in self.defaults.items() if name not in left_out}
             return rule_of(limit, Limiters(own), cast(Options, {**inherited, **own}))
         options = self._complete(own)
         return rule_of(limit, self._factory(options), options)
@@ -219,14 +241,30 @@ class Configuration:
         key = (policies, name, *own.items())
         limiter = self._limiters.get(key)
         if limiter is None:
-            require_name(name)
-            factory = self._factory(self._complete({**own, "name": name}))
-            factory.options |= {option: value for option, value in own.items() if option not in LIMITER_OPTIONS}
+            factory = self._named_factory(name, own)
             if len(self._limiters) >= MAX_CACHED_LIMITERS:
                 self._limiters.clear()
             limiter = self._limiters.setdefault(key, cast(SharedLimiter, factory.make(policies)))
             in_use.add(limiter, factory.group)
         return limiter
+
+    def concurrency_of(self, name: str, own: dict[str, Any]) -> Concurrency:
+        """Returns the original of a name's views, so that one task renews the leases of all plans."""
+        key = (name, *own.items())
+        jobs = self._concurrencies.get(key)
+        if jobs is None:
+            factory = self._named_factory(name, {"lockout_ms": None, **own})
+            if len(self._concurrencies) >= MAX_CACHED_LIMITERS:
+                self._concurrencies.clear()
+            jobs = self._concurrencies.setdefault(key, factory.make_concurrency(0))
+            in_use.add(jobs)
+        return jobs
+
+    def _named_factory(self, name: str, own: dict[str, Any]) -> Limiters:
+        require_name(name)
+        factory = self._factory(self._complete({**own, "name": name}))
+        factory.options |= {option: value for option, value in own.items() if option not in LIMITER_OPTIONS}
+        return factory
 
     def _complete(self, own: Mapping[str, Any]) -> Options:
         options = {**self.defaults, **own}

@@ -3,6 +3,7 @@
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeAlias, TypeVar, overload
 
+from .._concurrency import Concurrency
 from .._limiter import Limiter
 from .._shared import SharedLimiter
 from ._function import Callback
@@ -29,7 +30,7 @@ R = TypeVar("R")
 FlaskTarget = TypeVar("FlaskTarget", bound="type[Any] | Flask | Blueprint")
 ViewClass = TypeVar("ViewClass", bound=type[Any])
 
-Choice: TypeAlias = "Policies | Limiter | SharedLimiter | RateLimit | None"
+Choice: TypeAlias = "Policies | Limiter | SharedLimiter | Concurrency | RateLimit | None"
 Plans: TypeAlias = "Callable[[Any], Choice | Awaitable[Choice]] | Callable[[], Choice | Awaitable[Choice]]"
 
 NOT_REPLACED = (
@@ -52,6 +53,7 @@ class RateLimit:
 
     Args:
         limit: A policy string such as `"100/minute"`, a `Policy` or a list of them, a `Limiter` or a `SharedLimiter`.
+            A `Concurrency` limits the requests in flight, until their handler and response body have ended.
             For limits by plan, a function of the request that returns one of these, a `RateLimit`, or None for no
             limit. Each distinct policy string has separate counters; to keep usage across a plan change, return a view
             from `with_limits`.
@@ -110,7 +112,7 @@ class RateLimit:
 
     def __init__(
         self,
-        limit: "Policies | Limiter | SharedLimiter | Plans",
+        limit: "Policies | Limiter | SharedLimiter | Concurrency | Plans",
         **options: "Unpack[Options]",
     ) -> None:
         check_options(options)
@@ -133,7 +135,8 @@ class RateLimit:
     def limiter(self) -> "Limiter | Any | None":
         """The underlying limiter, for inspecting counters; None if a function selects it.
 
-        It is a `SharedLimiter` if the limit was given one or has a `store`, and otherwise a `Limiter`.
+        It is the limiter or `Concurrency` that was given. Otherwise it is a `SharedLimiter` if the limit has a `store`,
+        or else a `Limiter`.
         """
         return None if isinstance(self._rule.limit, Callback) else self._rule.limit
 
@@ -353,7 +356,7 @@ class RateLimit:
 
 
 def limit_of(
-    limit: "RateLimit | Limiter | SharedLimiter | Policies | Callable[..., Any] | None", options: Options
+    limit: "RateLimit | Limiter | SharedLimiter | Concurrency | Policies | Callable[..., Any] | None", options: Options
 ) -> RateLimit | None:
     """Converts a middleware's arguments to a `RateLimit`, or to None if it has no limit."""
     if isinstance(limit, RateLimit) or limit is None:

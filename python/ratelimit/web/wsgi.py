@@ -7,6 +7,7 @@ from typing import Any, TypeAlias
 from .._guard import RateLimited
 from ..exception import RateLimitException
 from ._function import run
+from ._held_body import holding, release
 from ._report import report_if_dropped
 from ._request import EnvironRequest
 from ._targets import check_target
@@ -44,11 +45,19 @@ class WsgiMiddleware:
         if exchange is None:
             exchange = environ[NAME] = Exchange()
             start_response = add_headers(exchange, start_response)
+        outer = exchange.leases
         denial = run(self.limit.decide(EnvironRequest(environ, environ), exchange))
         if denial is not None:
             return respond(denial, environ, start_response)
         try:
-            return self.app(environ, start_response)
+            if exchange.leases is outer:
+                return self.app(environ, start_response)
+            own = exchange.leases[len(outer) :]
+            try:
+                return holding(self.app(environ, start_response), own)
+            except BaseException:
+                release(own)
+                raise
         except Exception as raised:
             run(exchange.flush(False))
             if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):

@@ -132,6 +132,15 @@ impl Concurrency {
         Ok(Concurrency::new(self.wide.clone(), places))
     }
 
+    /// Returns a view that reads another clock, for test helpers.
+    #[cfg(not(target_os = "unknown"))]
+    #[doc(hidden)]
+    pub fn with_clock(&self, clock: ratelimit_core::Clock) -> Result<Concurrency, OpenError> {
+        let wide = self.wide.with_clock(clock).map_err(|_| OpenError::Unsupported(UNSUPPORTED_STORE.into()))?;
+        let places = places_of(&wide, self.limit().into()).map_err(OpenError::Option)?;
+        Ok(Concurrency::new(wide, places))
+    }
+
     /// Returns how many leases a key can have.
     #[must_use]
     pub fn limit(&self) -> u32 {

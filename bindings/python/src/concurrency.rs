@@ -1,0 +1,173 @@
+//! The native side of `ratelimit.Concurrency`.
+
+use crate::call::PendingCall;
+use crate::decision::Decision;
+use crate::fork::ForkWarner;
+use crate::handle::{Handle, ResultOrPending};
+use crate::opening::{Opened, Opening};
+use crate::outbox::Outbox;
+use crate::{key, number, options, testing};
+use pyo3::IntoPyObjectExt;
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+use ratelimit_any::Concurrency;
+use ratelimit_core::concurrency::{self, LEASE_MS, LIMIT};
+use ratelimit_core::driver::Call;
+use std::convert::identity;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// A concurrency limit. Its methods return the result if it is available immediately, otherwise a `_Call`.
+#[pyclass(frozen, name = "_Places", module = "ratelimit._ratelimit")]
+pub(crate) struct Places {
+    jobs: Concurrency,
+    warner: Arc<ForkWarner>,
+    has_client: bool,
+    #[pyo3(get)]
+    is_shared: bool,
+    #[pyo3(get)]
+    has_clock: bool,
+}
+
+#[pymethods]
+impl Places {
+    #[new]
+    fn new(limit: &Bound<'_, PyAny>, lease_ms: &Bound<'_, PyAny>, given: &Bound<'_, PyDict>) -> PyResult<Places> {
+        let (limit, lease_ms) = (number::of_range(limit, LIMIT)?, number::of_range(lease_ms, LEASE_MS)?);
+        let opened = options::read(given)?.open_concurrency(limit, Some(lease_ms));
+        let (jobs, store) = (opened.map_err(|error| options::failed(given.py(), &error))?, given.get_item("store")?);
+        let is_shared = store.is_some() && jobs.handle().is_shared();
+        let has_client = store.is_some_and(|store| store.is_instance_of::<Outbox>());
+        let warner = Arc::new(ForkWarner::new(is_shared));
+        Ok(Places { jobs, warner, has_client, is_shared, has_clock: given.contains("clock")? })
+    }
+
+    #[getter]
+    pub(crate) fn limit(&self) -> u32 {
+        self.jobs.limit()
+    }
+
+    fn with_limit(&self, limit: &Bound<'_, PyAny>) -> PyResult<Places> {
+        let view = self.jobs.with_limit(number::of_range(limit, LIMIT)?);
+        let jobs = view.map_err(|error| options::failed(limit.py(), &error))?;
+        Ok(Places { jobs, warner: Arc::clone(&self.warner), ..*self })
+    }
+
+    fn disabled(&self) -> Places {
+        Places { jobs: self.jobs.clone(), warner: Arc::new(ForkWarner::disabled()), ..*self }
+    }
+
+    /// Returns the limiter whose grants are the leases. Never check through it.
+    fn wide(&self, py: Python<'_>) -> Handle {
+        let (handle, warner) = (self.jobs.handle().clone(), Arc::clone(&self.warner));
+        let portable = Err("it is a concurrency limit");
+        let opened = Opened { handle, warner, portable, lockout_ms: None, fails_open: false, has_clock: true };
+        Handle::of(py, Opening::now(opened))
+    }
+
+    fn acquire(&self, key: &Bound<'_, PyAny>, timeout: &Bound<'_, PyAny>) -> ResultOrPending {
+        let (py, timeout) = (key.py(), number::timeout(timeout)?);
+        key::with(key, |key| {
+            if self.is_disabled() {
+                return Lease::uncounted(self.limit()).into_py_any(py);
+            }
+            let stand_in = self.with_test_clock(py)?;
+            let jobs = stand_in.as_ref().unwrap_or(&self.jobs);
+            if self.has_client {
+                return PendingCall::begin(py, jobs.with(|places| places.acquire(key, timeout)), |acquired| {
+                    Lease::of(acquired.map(|lease| (*lease.decision(), Held::ThroughClient(lease))))
+                });
+            }
+            PendingCall::begin(py, jobs.start_acquire(key, timeout), |acquired| {
+                Lease::of(acquired.map(|lease| (*lease.decision(), Held::Renewed(lease))))
+            })
+        })
+    }
+
+    fn in_flight(&self, key: &Bound<'_, PyAny>) -> ResultOrPending {
+        key::with(key, |given| {
+            let call = if self.is_disabled() { Call::done(0) } else { self.jobs.with(|it| it.in_flight(given)) };
+            PendingCall::begin(key.py(), call.map(Ok), identity)
+        })
+    }
+
+    fn clear(&self, py: Python<'_>) -> ResultOrPending {
+        PendingCall::begin(py, self.jobs.with(|places| places.clear()), |_| None::<bool>)
+    }
+
+    fn close(&self) {
+        self.jobs.close();
+    }
+}
+
+impl Places {
+    fn is_disabled(&self) -> bool {
+        self.warner.is_diverted() && testing::is_disabled(&self.warner)
+    }
+
+    /// Returns a view with the clock of `use_clock` if that applies, after the fork warning if it is due.
+    fn with_test_clock(&self, py: Python<'_>) -> PyResult<Option<Concurrency>> {
+        if !self.warner.is_diverted() {
+            return Ok(None);
+        }
+        self.warner.warn_if_forked(py);
+        let clock = testing::test_clock().filter(|_| !self.has_clock && !self.is_shared);
+        clock.map(|clock| self.jobs.with_clock(clock).map_err(|error| options::failed(py, &error))).transpose()
+    }
+}
+
+enum Held {
+    Renewed(ratelimit_any::Lease),
+    /// Python drives the renewal, because only it can run the commands of the user's client.
+    ThroughClient(concurrency::Lease),
+}
+
+/// The result of an acquire, which holds a place unless it is a denial. Dropping it starts the release.
+#[pyclass(frozen, name = "_Lease", module = "ratelimit._ratelimit")]
+pub(crate) struct Lease {
+    decision: ratelimit_core::Decision,
+    held: Mutex<Option<Held>>,
+}
+
+#[pymethods]
+impl Lease {
+    #[getter]
+    fn decision(&self) -> Decision {
+        Decision(self.decision)
+    }
+
+    /// Returns the call that renews all leases through the user's client, unless it runs already.
+    fn renew(&self) -> Option<PendingCall> {
+        let Some(Held::ThroughClient(lease)) = &*self.lock() else { return None };
+        lease.renew().map(PendingCall::unpolled)
+    }
+
+    fn release(&self, py: Python<'_>) -> ResultOrPending {
+        // Released outside the lock, because a warning runs Python code.
+        let held = self.lock().take();
+        let call = match held {
+            Some(Held::Renewed(mut lease)) => lease.start_release(),
+            Some(Held::ThroughClient(mut lease)) => lease.release(),
+            None => Call::done(()),
+        };
+        PendingCall::begin(py, call.map(Ok), |()| None::<bool>)
+    }
+}
+
+impl Lease {
+    fn of(acquired: Result<(ratelimit_core::Decision, Held), ratelimit_core::Decision>) -> Lease {
+        let (decision, held) = acquired.map_or_else(|denial| (denial, None), |(grant, held)| (grant, Some(held)));
+        Lease { decision, held: Mutex::new(held) }
+    }
+
+    fn uncounted(limit: u32) -> Lease {
+        let mut decision = ratelimit_core::Decision::default();
+        (decision.limit, decision.remaining, decision.cost) = (limit, limit, 1);
+        (decision.retry_after_ms, decision.at_ms) = (Some(0), ratelimit_any::wall_clock_ms());
+        decision.decided_by = ratelimit_core::DecidedBy::Nobody;
+        Lease { decision, held: Mutex::new(None) }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Held>> {
+        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,85 @@
+"""A held place of a concurrency limit, and its renewal through a user-supplied Redis client."""
+
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from contextvars import Context
+from typing import TYPE_CHECKING, Any
+
+from . import _tasks
+from ._ratelimit import _Lease
+from ._sleep import finish
+
+if TYPE_CHECKING:
+    from ._concurrency import Concurrency
+
+
+class Lease:
+    """The result of an acquire. Releasing is idempotent, and a cancellation does not stop it."""
+
+    __slots__ = ("_jobs", "_native", "decision")
+
+    def __init__(self, jobs: "Concurrency", native: _Lease) -> None:
+        self._jobs, self._native, self.decision = jobs, native, native.decision
+
+    def release(self) -> None:
+        finish(self._native.release(), self._jobs._wide)
+
+    async def arelease(self) -> None:
+        # No loop is running when a task of a closed loop is garbage collected.
+        if _tasks.running() is None:
+            self.abandon()
+        else:
+            await _tasks.finish(self._native.release(), self._jobs._wide)
+
+    def abandon(self) -> None:
+        """Releases without waiting for the store, which is safe in a finalizer."""
+        self._native.release()
+
+
+class ClientLease(Lease):
+    """A lease in `redis_through`. Its commands need a Python thread, or the event loop of an async client."""
+
+    __slots__ = ("_is_held", "_loop")
+
+    def __init__(self, jobs: "Concurrency", native: _Lease) -> None:
+        super().__init__(jobs, native)
+        self._is_held = bool(self.decision)
+        self._loop = _tasks.running() if jobs._clients[0]._is_async else None
+        if renewer := native.renew():
+            self._in_background(lambda: renewer)
+
+    def release(self) -> None:
+        if self._loop is None:
+            self._is_held = False
+            super().release()
+        else:
+            self.abandon()
+
+    async def arelease(self) -> None:
+        if _tasks.running() is not None:
+            self._is_held = False
+        await super().arelease()
+
+    def abandon(self) -> None:
+        # Not on this thread: a finalizer can interrupt the client while it holds a lock.
+        if self._is_held and not sys.is_finalizing():
+            self._is_held = False
+            self._in_background(self._native.release)
+
+    __del__ = abandon
+
+    def _in_background(self, begin: Callable[[], Any]) -> None:
+        """Begins and finishes a call elsewhere, without keeping this lease or a request's context alive."""
+        stores, loop = self._jobs._wide, self._loop
+
+        def start_task() -> None:
+            _tasks.current().start(_tasks.finish, begin(), stores)
+
+        # Without a thread or a loop, the lease expires.
+        with suppress(RuntimeError):
+            if loop is None:
+                threading.Thread(target=lambda: finish(begin(), stores), name="ratelimit-lease", daemon=True).start()
+            else:
+                Context().run(getattr(loop, "run_sync_soon", None) or loop.call_soon_threadsafe, start_task)

@@ -1,0 +1,143 @@
+"""Concurrency limits in the middleware and in groups. `test_streams.py` has the real servers."""
+
+import asyncio
+import gc
+import io
+from collections.abc import AsyncIterator, Iterator
+from typing import Any
+
+import flask
+import httpx
+import pytest
+from fastapi import FastAPI
+from fastapi.responses import StreamingResponse
+from interpreter import said
+
+from ratelimit import Concurrency
+from ratelimit.testing import clear_limits, limits_off
+from ratelimit.web import Limits, RateLimit
+
+
+@pytest.fixture(autouse=True)
+def without_garbage_collector() -> Iterator[None]:
+    """It would release the leases that the middleware has missed."""
+    gc.disable()
+    yield
+    gc.enable()
+
+
+def ada() -> str:
+    return "ada"
+
+
+def client_of(*limits: RateLimit, is_wsgi: bool = False) -> Any:
+    app: Any = flask.Flask(__name__)
+    app.testing = True
+    app.add_url_rule("/", "plain", ada)
+    app.add_url_rule("/fail", "fail", lambda: 1 / 0)
+    app.add_url_rule("/stream", "stream", lambda: flask.Response(flask.stream_with_context(iter("abc"))))
+    app.add_url_rule("/file", "file", lambda: flask.send_file(io.BytesIO(b"abc"), "text/plain"))
+    for limit in limits:
+        if is_wsgi:
+            app.wsgi_app = limit.wsgi(app.wsgi_app)
+        else:
+            limit.init_app(app)
+    return app.test_client()
+
+
+@pytest.mark.parametrize("is_wsgi", [False, True])
+def test_every_kind_of_wsgi_response_frees_its_place(is_wsgi: bool) -> None:
+    jobs = Concurrency(1)
+    client = client_of(RateLimit(jobs, key=ada), is_wsgi=is_wsgi)
+    assert [client.get("/").status_code for _ in range(2)] == [200, 200]
+    for path in ("/stream", "/file"):
+        with client.get(path) as response:
+            assert (response.status_code, jobs.in_flight("ada")) == (200, 1)
+        assert client.get(path).data == b"abc"
+        assert client.head(path, buffered=True).status_code == 200
+    with pytest.raises(ZeroDivisionError):
+        client.get("/fail")
+    assert jobs.in_flight("ada") == 0
+
+
+@pytest.mark.parametrize("has_middleware", [False, True])
+def test_an_asgi_stream_holds_its_place(has_middleware: bool) -> None:
+    jobs, app = Concurrency(0), FastAPI()
+    limit = RateLimit(lambda: jobs.with_limit(1), key=ada)
+
+    async def chunks() -> AsyncIterator[str]:
+        yield str(jobs.in_flight("ada"))
+
+    app.get("/", dependencies=[] if has_middleware else [limit.fastapi()])(lambda: StreamingResponse(chunks()))
+
+    async def main() -> list[str]:
+        async with httpx.AsyncClient(transport=httpx.ASGITransport(limit.asgi(app) if has_middleware else app)) as own:
+            return [(await own.get("http://localhost/")).text for _ in range(2)]
+
+    assert (asyncio.run(main()), jobs.in_flight("ada")) == (["1", "1"], 0)
+
+
+def test_django_frees_the_places_of_throttles_and_of_views_in_tests() -> None:
+    program = """
+        import gc, logging, django
+        from django.conf import settings
+        settings.configure(ROOT_URLCONF="__main__", REST_FRAMEWORK={"UNAUTHENTICATED_USER": None})
+        django.setup(); gc.disable(); logging.disable()
+        from django import http, test, urls
+        from rest_framework.decorators import api_view, throttle_classes
+        from ratelimit import Concurrency
+        from ratelimit.web import RateLimit
+        jobs = Concurrency(1)
+        limit = RateLimit(jobs, key=lambda: "ada")
+        view = lambda request: http.HttpResponse(jobs.in_flight("ada"))
+        urlpatterns = [urls.path("", api_view()(throttle_classes([limit.drf])(view)))]
+        for get in test.Client().get, lambda path: limit.django(view)(test.RequestFactory().get(path)):
+            print(int(get("/").content), jobs.in_flight("ada"))
+    """
+    assert said(program).split() == ["1", "0", "1", "0"]
+
+
+def test_denials_roll_back_in_both_directions() -> None:
+    jobs, rate = Concurrency(1, name="jobs"), RateLimit("sliding 1/day", key=ada)
+    places = RateLimit(jobs, key=ada, on_denied=lambda *_: "busy")
+    with jobs.hold("ada"):
+        denied = client_of(rate, places).get("/")
+    assert (denied.status_code, denied.text, denied.headers["retry-after"]) == (429, "busy", "1")
+    assert denied.headers["ratelimit-policy"].endswith('"jobs";q=1;qu="concurrent-requests"')
+    inner = RateLimit(lambda: rate, on_denied=lambda *_: str(jobs.in_flight("ada")))
+    assert [client_of(places, inner).get("/").text for _ in range(2)] == ["ada", "0"]
+
+
+def test_a_dry_run_counts_but_does_not_deny() -> None:
+    jobs = Concurrency(1)
+    client = client_of(RateLimit(jobs, key=ada, dry_run=True))
+    with client.get("/file"):
+        assert (client.get("/").status_code, jobs.stats()[:2]) == (200, (1, 1))
+
+
+@pytest.mark.parametrize("options", [{"cost": 2}, {"refund_if": [500]}, {"lockout_ms": 1000}])
+def test_the_options_of_rates_do_not_apply(options: Any, caplog: pytest.LogCaptureFixture) -> None:
+    jobs, [name] = Concurrency(1), options
+    with pytest.raises(TypeError, match=f"{name} does not apply to a concurrency limit"):
+        RateLimit(jobs, **options)
+    limits = Limits(store="memory://", **options)
+    assert client_of(limits.limit(jobs, name="a")).get("/").status_code == 200
+    assert client_of(limits.limit(lambda: limits.concurrency(1, name="b"), name="b")).get("/").status_code == 200
+    assert f"{name} has no effect" in caplog.text
+
+
+def test_a_group_caches_prefixes_disables_and_clears() -> None:
+    limits = Limits(store="memory://", prefix="staging", key=ada)
+    jobs = limits.concurrency(1, name="jobs")
+    assert (jobs is limits.concurrency(1, name="jobs"), jobs.name) == (True, "staging.jobs")
+    client = client_of(limits.limit(lambda: limits.concurrency(1, name="jobs"), name="jobs"))
+    with jobs.hold("ada"):
+        limits.enabled = False
+        with limits.concurrency(1, name="jobs").with_limit(0).hold("ada"):
+            assert client.get("/").status_code == 200
+        limits.enabled = True
+        assert client.get("/").status_code == 429
+        with limits_off():
+            assert client.get("/").status_code == 200
+        clear_limits()
+        assert client.get("/").status_code == 200
