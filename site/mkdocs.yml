@@ -63,6 +63,7 @@ nav:
       - docs/guides/login.md
       - docs/guides/plans.md
       - docs/guides/pacing.md
+      - docs/guides/concurrency.md
       - docs/guides/*
       - examples/README.md
   - Languages:
