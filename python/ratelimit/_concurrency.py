@@ -184,5 +184,5 @@ class Concurrency:
     def _size(self) -> None:
         """For `ratelimit.metrics`, as is `_cluster_status`."""
 
-    def _cluster_status(self) -> Any:
+    def _cluster_status(self) -> tuple[str | None, bool, list[str], list[str]] | None:
         return self._wide._cluster_status()

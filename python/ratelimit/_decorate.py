@@ -4,7 +4,7 @@ import functools
 import inspect
 import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable
-from contextlib import aclosing, asynccontextmanager
+from contextlib import aclosing
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, cast
 
@@ -156,12 +156,20 @@ def wrap_either(function: Callable[..., Any], permits: Permits) -> Any:
 
 
 def wrap_async_generator(function: Callable[..., AsyncGenerator[Any, Any]], permits: Permits) -> Any:
-    @asynccontextmanager
-    async def paid(args: tuple[Any, ...], options: dict[str, Any]) -> AsyncGenerator[None, None]:
-        await permits.atake(args, options)
-        yield
+    return async_generator_within(function, functools.partial(Paid, permits))
 
-    return async_generator_within(function, paid)
+
+class Paid:
+    """Takes a call's permits on entry. As a generator, an event loop's shutdown could close it before its user."""
+
+    def __init__(self, permits: Permits, args: tuple[Any, ...], options: dict[str, Any]) -> None:
+        self._take = functools.partial(permits.atake, args, options)
+
+    async def __aenter__(self) -> None:
+        await self._take()
+
+    async def __aexit__(self, *raised: object) -> None:
+        return None
 
 
 def async_generator_within(function: Callable[..., AsyncGenerator[Any, Any]], context: Callable[..., Any]) -> Any:

@@ -27,7 +27,7 @@ class Returned:
         self.earlier: WeakSet[Any] | None = None
         """Other store objects, held weakly because a program may create one for each request."""
 
-    def move_to(self, store: object) -> None:
+    def move_to(self, store: Any) -> None:
         if self.earlier is None:
             self.earlier = WeakSet()
         self.earlier.add(self.store)

@@ -157,8 +157,9 @@ class Charges:
             settle_now(*arguments)
 
     def _postpone(self, charge: Charge, cost: Outcome) -> None:
+        correction: Correction = (charge.limiter, charge.key, charge.decision, cost)
         with self._lock():
-            self.due += ((charge.limiter, charge.key, charge.decision, cost),)
+            self.due += (correction,)
         self.may_refund = True
 
     def _next_due(self) -> Correction | None:

@@ -1,6 +1,5 @@
 """Keeps the places of a Django request until its view and its response have ended."""
 
-import functools
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -26,13 +25,9 @@ def release_with(request: Any, lease: Lease) -> None:
 
     request.close = close_and_release
     if hasattr(request, "scope") and (context := SyncToAsync.thread_sensitive_context.get(None)):
-        watch_disconnects()
+        # Connected late, so that other applications pay nothing. Django ignores a duplicate.
+        request_finished.connect(release_cancelled)
         by_context.setdefault(context, []).append(lease)
-
-
-@functools.cache
-def watch_disconnects() -> None:
-    request_finished.connect(release_cancelled)
 
 
 def release_cancelled(**_: Any) -> None:

@@ -75,12 +75,15 @@ class IdleLimiters(Limiters):
     def make(self, policies: Policies, suffix: str = "") -> AnyLimiter:
         # The first limiter of a name sets `max_identities` for good, so this one must not have the real name.
         name = f"{self._name}{suffix} (off)"
-        return always_allowing(shared(policies, name=name, **self.options | {"store": "memory://"}))
+        return always_allowing(shared(policies, name=name, **self._in_memory()))
 
     def make_concurrency(self, limit: int) -> Concurrency:
-        jobs = Concurrency(limit, name=f"{self._name} (off)", **self.options | {"store": "memory://"})
+        jobs = Concurrency(limit, name=f"{self._name} (off)", **self._in_memory())
         jobs._places = jobs._places.disabled()
         return jobs
+
+    def _in_memory(self) -> dict[str, Any]:
+        return {**self.options, "store": "memory://"}
 
 
 def only_counts(limiter: AnyLimiter | Concurrency) -> bool:

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -46,6 +47,14 @@ class Told(ratelimit.Limiter):
     _undo = refund
 
 
+def told_places(limit: int, decision: ratelimit.Decision) -> Any:
+    """Returns a concurrency limit that decides what a vector says."""
+    jobs: Any = ratelimit.Concurrency(limit)
+    lease = jobs._lease
+    jobs._lease = lambda own, native: lease(own, SimpleNamespace(decision=decision, release=native.release))
+    return jobs
+
+
 def told(kind: Any = "allowed") -> Told:
     numbers = {"policy": 0, "limit": 9, "remaining": 0, "cost": 1, "reset_after_ms": 1, "retry_after_ms": 1, "at_ms": 0}
     return Told("9/minute", ratelimit.Decision(kind=kind, **numbers))
@@ -61,15 +70,16 @@ def text(written: dict[str, str] | None) -> str | None:
 
 def attach(written: dict[str, Any], is_denied: bool) -> RateLimit:
     given = written["policies"]
-    policies = given if isinstance(given, str) else list(map(policy, given))
+    is_places = isinstance(given, int)
+    policies: Any = list(map(policy, given)) if isinstance(given, list) else given
     options: dict[str, Any] = {name: written[name] for name in OPTIONS if name in written}
     if written["decision"] is None:
-        return RateLimit(policies, skip=lambda _: True, **options)
+        return RateLimit(ratelimit.Concurrency(given) if is_places else policies, skip=lambda _: True, **options)
     decision = dict(written["decision"])
     if is_denied and decision["kind"] == "allowed":
         # A vector has the numbers that the headers show, which are those after the rollback.
         decision["remaining"] -= decision["cost"]
-    limiter = Told(policies, ratelimit.Decision(**decision))
+    limiter = (told_places if is_places else Told)(policies, ratelimit.Decision(**decision))
     return RateLimit(limiter, **options)
 
 
