@@ -156,9 +156,27 @@ def wrap_either(function: Callable[..., Any], permits: Permits) -> Any:
 
 
 def wrap_async_generator(function: Callable[..., AsyncGenerator[Any, Any]], permits: Permits) -> Any:
+    return async_generator_within(function, functools.partial(Paid, permits))
+
+
+class Paid:
+    """Takes a call's permits on entry. As a generator, an event loop's shutdown could close it before its user."""
+
+    def __init__(self, permits: Permits, args: tuple[Any, ...], options: dict[str, Any]) -> None:
+        self._take = functools.partial(permits.atake, args, options)
+
+    async def __aenter__(self) -> None:
+        await self._take()
+
+    async def __aexit__(self, *raised: object) -> None:
+        return None
+
+
+def async_generator_within(function: Callable[..., AsyncGenerator[Any, Any]], context: Callable[..., Any]) -> Any:
+    """Wraps an async generator function so that it runs within `context(args, options)`."""
+
     async def limited(*args: Any, **options: Any) -> AsyncGenerator[Any, Any]:
-        await permits.atake(args, options)
-        async with aclosing(function(*args, **options)) as generator:
+        async with context(args, options), aclosing(function(*args, **options)) as generator:
             # Async generators have no `yield from`.
             step = generator.asend(None)
             while True:

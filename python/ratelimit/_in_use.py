@@ -5,6 +5,7 @@ from contextlib import suppress
 from typing import Any
 from weakref import WeakKeyDictionary, WeakSet
 
+from ._concurrency import Concurrency
 from ._limiter import Limiter
 from ._ratelimit import Policy
 from ._shared import SharedLimiter, shared
@@ -26,7 +27,7 @@ class Returned:
         self.earlier: WeakSet[Any] | None = None
         """Other store objects, held weakly because a program may create one for each request."""
 
-    def move_to(self, store: object) -> None:
+    def move_to(self, store: Any) -> None:
         if self.earlier is None:
             self.earlier = WeakSet()
         self.earlier.add(self.store)
@@ -37,19 +38,19 @@ class Owner:
     """The limiters that a `Limits` group has created in one store, over all its configurations."""
 
     def __init__(self) -> None:
-        self.limiters: WeakSet[SharedLimiter] = WeakSet()
+        self.limiters: WeakSet[SharedLimiter | Concurrency] = WeakSet()
 
 
 class InUse:
     """A weak set of limiters. It reopens those that a plan function has returned, whose counters outlive them."""
 
     def __init__(self) -> None:
-        self._limiters: WeakSet[Limiter | SharedLimiter] = WeakSet()
+        self._limiters: WeakSet[Limiter | SharedLimiter | Concurrency] = WeakSet()
         self._returned: WeakKeyDictionary[object, dict[LimitId, Returned]] = WeakKeyDictionary()
         self.has_overflowed = False
         """Whether a limit could not be remembered since the last `to_clear`."""
 
-    def add(self, limiter: Limiter | SharedLimiter, plan: object = None) -> None:
+    def add(self, limiter: Limiter | SharedLimiter | Concurrency, plan: object = None) -> None:
         """Adds a limiter. With `plan`, its place in a store is remembered for as long as that object lives."""
         self._limiters.add(limiter)
         if plan is None or not isinstance(limiter, SharedLimiter) or limiter._opened_with is None:
@@ -76,7 +77,7 @@ class InUse:
         self._limiters.clear()
         self._returned.clear()
 
-    def to_clear(self) -> Iterator[Limiter | SharedLimiter]:
+    def to_clear(self) -> Iterator[Limiter | SharedLimiter | Concurrency]:
         """Yields the limiters to clear. Dropped ones are then forgotten, because their store may end with the test."""
         live = list(self._limiters)
         yield from live

@@ -4,6 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, MutableMapping
 from typing import Any
 
+from .._lease import Lease
 from .routes import NO_ROUTE, Route
 
 
@@ -68,6 +69,9 @@ class Request(ABC):
     def is_site_wide(self) -> bool:
         """Returns whether the limit is the middleware of a whole application, in ASGI or Django."""
         return False
+
+    def release_at_end(self, lease: Lease) -> None:  # noqa: B027
+        """Has the framework release a place after the response. The ASGI and WSGI middleware do that themselves."""
 
     def is_preflight(self) -> bool:
         """Returns whether this is a CORS preflight request."""
