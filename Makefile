@@ -112,7 +112,6 @@ test-python-postgres: ## The wheel with PostgreSQL: TLS and failures
 test-python-types: ## The type stubs, and programs written for released versions
 test-javascript-slow: ## The npm package: memory leaks, released programs, and the HTTP vectors in each framework
 test-javascript-stores: ## The npm package with the Redis, PostgreSQL and cluster stores
-test-javascript-oldest: ## The middleware on the oldest supported frameworks. Only release-check includes it
 test-javascript-package: ## The npm package as installed and bundled, its CLI, and the examples in the manual
 test-web: ## The same fixed and generated requests against the Rust, Python and JavaScript middleware
 test-command: ## The CLI's released flags, and the console examples in the manual

@@ -396,7 +396,7 @@ PACKAGES = {
         "build-wheel",
         "venv redis-server",
     ),
-    "test-javascript-oldest": Step(node_test("oldest"), "build-npm build-npm-oldest"),
+    "check-oldest-javascript": Step(node_test("oldest"), "build-npm build-npm-oldest"),
     "check-npm-git": Step(
         "node node/test/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=BUILD_LIMIT_S
     ),

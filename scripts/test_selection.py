@@ -60,7 +60,7 @@ class Selection(unittest.TestCase):
                 self.assertEqual(found, [], f"remove `test = false` from {package['manifest_path']}")
 
     def test_a_step_runs_each_directory_of_javascript_tests(self) -> None:
-        scripts = [step.script for step in (steps.TEST | steps.REST).values()]
+        scripts = [step.script for step in (steps.TEST | steps.REST | steps.PACKAGES).values()]
         files = subprocess.check_output(["git", "ls-files", "*.test.mjs"], cwd=ROOT / "node/test", text=True).split()
         self.assertTrue(files)
         for directory in {Path(file).parent for file in files}:

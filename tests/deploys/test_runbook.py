@@ -53,13 +53,13 @@ class Runbook(Processes):
             clock.set(NOW)
             until(lambda: worker("quota.check('acme')") and "2027-02-10" in self.cli(url, "ratelimit limits").stdout)  # noqa: B023
 
-    def test_a_block_under_an_abandoned_string_warns(self):
+    def test_a_block_warns_under_each_of_several_strings(self):
         url = f"file://{self.directory}/limits"
         worker = self.service(url)
         worker("quota.check('acme'), ratelimit.shared('20000/month', name='quota', store=store).check('globex')")
-        for limit, warns in [("20000/month", True), ("100/minute; 10000/month", False)]:
+        for limit in ["20000/month", "100/minute; 10000/month"]:
             done = self.cli(url, f"ratelimit key block acme --name quota --limit '{limit}'")
-            self.assertEqual((done.returncode, "has several" in done.stderr), (0, warns))
+            self.assertEqual((done.returncode, "has several" in done.stderr), (0, True))
 
     def test_a_full_file_takes_new_keys_after_a_restart_with_a_higher_cap(self):
         url = f"file://{self.directory}/limits"
