@@ -7,6 +7,7 @@ use super::{HOUR_MS, warning};
 use crate::clock::{now_ms, wall_clock_ms};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use ratelimit_core::Policy;
+use ratelimit_core::concurrency::lease_ms_of;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
@@ -182,6 +183,11 @@ impl Recorder {
 
     fn review(&self, Found { entries, store_now_ms }: &Found) -> Option<String> {
         let KnownLimit { store, name, policies: own, views, has_warned, .. } = &*self.0;
+        // Leases are no quota, and a concurrency limit may have the name of a rate limit.
+        if lease_ms_of(own).is_some() {
+            return None;
+        }
+        let entries = Vec::from_iter(entries.iter().filter(|entry| lease_ms_of(&entry.policies).is_none()));
         let (limits, views) = (shard(name).load(), views.load());
         let siblings = || limits.iter().flat_map(|limits| limits.iter()).filter(|limit| limit.has_name(store, name));
         // Under a new policy string, a view with the old one is only some customer's plan, and repairs nothing.

@@ -117,6 +117,14 @@ fn no_string_is_recommended_unless_it_is_known_to_be_the_oldest() {
 }
 
 #[test]
+fn a_concurrency_limit_of_the_same_name_is_no_change_of_policies() {
+    let leases = "sliding 99991/hour";
+    assert_eq!(warning(&open("leases", leases), &[(OLD, 0)]), None);
+    assert_eq!(warning(&open("leases", OLD), &[(leases, 0)]), None);
+    assert!(warning(&open("leases", NEW), &[(leases, 0), (OLD, 0)]).unwrap().contains("To keep them"));
+}
+
+#[test]
 fn other_windows_get_no_view_as_advice() {
     let text = warning(&open("windows", "5/day"), &[("5/hour", 0)]).unwrap();
     assert!(text.contains("\"fixed 5/hour\"") && !text.contains("with_limits"), "{text}");
