@@ -11,7 +11,7 @@ const sources = Object.entries(manifest.exports)
 function importPaths(app) {
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     for (const module of project.children) {
-      module.name = module.name.replace(/^testing/, "web/testing").replace(/^(index|web|metrics)/, manifest.name);
+      module.name = module.name.replace(/^(testing|concurrency)/, "web/$1").replace(/^(index|web|metrics)/, manifest.name);
     }
   });
 }

@@ -16,6 +16,9 @@ const importBuilt = () => import(pathToFileURL(join(dist, "wasm.mjs")).href);
 
 const COMMON = { bundle: true, target: "es2022", platform: "neutral", charset: "utf8", logLevel: "warning", define };
 
+/** The parts of the WebAssembly that only one entry point names, so that Wrangler uploads them for no other program. */
+const SEPARATE_PARTS = ["testing", "concurrency", "concurrency-http"];
+
 /** Bundles one entry point, which contains the WebAssembly. */
 const bundle = (entry, file, format) =>
   build({
@@ -28,7 +31,7 @@ const bundle = (entry, file, format) =>
  * finds, and uploads, only the WebAssembly that a middleware can use. Both entry points run `setup` in their common chunk.
  */
 function bundleForWorkers(runtime, setup, query) {
-  writeImporter(runtime, "testing.wasm", query);
+  for (const part of SEPARATE_PARTS) writeImporter(runtime, `${part}.wasm`, query);
   const sources = {
     [runtime]: 'export * from "./index.js"; export { default } from "./index.js";',
     [`${runtime}-internal`]: 'export * from "./internal.js";',
@@ -126,18 +129,18 @@ function exporters(format) {
   });
 }
 
-/** Builds `ratelimit-rs/testing`. Only it names its part of the WebAssembly, so Wrangler uploads that for no other program. */
-function testHelpers(format) {
+/** Builds an entry point that has its own parts of the WebAssembly. */
+function separateEntry(name, format) {
   const extension = format === "esm" ? ".mjs" : ".cjs";
   const outside = {
     name: "outside",
     setup(build) {
       build.onResolve({ filter: /\/web\/testing\.js$/ }, () => ({ path: `../web/testing${extension}`, external: true }));
-      if (format === "esm") build.onResolve({ filter: /\.wasm$/ }, () => ({ path: "#testing", external: true }));
+      if (format === "esm") build.onResolve({ filter: /\.wasm$/ }, ({ path }) => ({ path: `#part/${basename(path, ".wasm")}`, external: true }));
     },
   };
   return build({
-    ...COMMON, format, entryPoints: [join(node, "src/testing/index.ts")], outfile: join(dist, `testing/index${extension}`),
+    ...COMMON, format, entryPoints: [join(node, `src/${name}/index.ts`)], outfile: join(dist, `${name}/index${extension}`),
     loader: { ".wasm": "base64" }, plugins: [internalFor(format), outside],
   });
 }
@@ -183,7 +186,7 @@ function removeComments(file) {
 
 async function code() {
   writeFileSync(join(dist, "nothing.mjs"), "export default undefined;\n");
-  await bundle("../dist/testing.wasm", "wasm-testing.mjs", "esm");
+  for (const part of SEPARATE_PARTS) await bundle(`../dist/${part}.wasm`, `wasm-${part}.mjs`, "esm");
   await bundle("entry-node.ts", "node.cjs", "cjs");
   await bundle("entry-wasm.ts", "wasm.mjs", "esm");
   await bundle("entry-wasm.ts", "wasm.cjs", "cjs");
@@ -208,6 +211,8 @@ export async function buildDist(isChecked) {
   writeTypes(isChecked);
   addonFiles();
   await code();
-  for (const format of ["esm", "cjs"]) await Promise.all([middlewares(format), exporters(format), testHelpers(format)]);
+  for (const format of ["esm", "cjs"]) {
+    await Promise.all([middlewares(format), exporters(format), separateEntry("testing", format), separateEntry("concurrency", format)]);
+  }
   for (const name of ["command", "copy"]) await command(name);
 }

@@ -7,8 +7,8 @@ export type Place = readonly [policies: string, name: string, store: string | We
 export type Registered = Weak<{ clear?(): unknown }> & { place?: Place | undefined };
 
 /**
- * Middleware state for `disableLimits` and `clearLimits`. It lives outside `web/`, because a program can load that
- * directory twice: by `import` and by `require`.
+ * The state of middleware, test helpers and concurrency limits. It lives here because a program can load their entry
+ * points twice: by `import` and by `require`.
  */
 export const attached: {
   /** How many calls of `disableLimits` are in effect. */
@@ -20,4 +20,5 @@ export const attached: {
   readonly dropped: Map<string, Place>;
   /** The concurrency limits in memory, with or without middleware. */
   places?: Set<Weak<Places>>;
-} = { disabled: 0, limiters: new Set(), dropped: new Map() };
+  lastLeaseId: number;
+} = { disabled: 0, lastLeaseId: 0, limiters: new Set(), dropped: new Map() };

@@ -1,7 +1,6 @@
 // A `fetch` that waits for permits, and pauses when the server asks.
 import pausePart from "../dist/pause.wasm";
 import { countsOf } from "./counts.js";
-import type { Decision } from "./decision.js";
 import { type Details, checkOptions, integer, invalid, show, wrongType } from "./error.js";
 import { FetchArguments, type Input, parse } from "./fetch-arguments.js";
 import { type Fetch, markPaced, overGlobalFetch } from "./global-fetch.js";
@@ -9,6 +8,7 @@ import { type KeyLike, checkKey, pack, readKey } from "./key.js";
 import type { Limiter } from "./limiter.js";
 import { checkWait } from "./options.js";
 import { load } from "./parts.js";
+import { RateLimited } from "./rate-limited.js";
 import type { SharedLimiter } from "./shared.js";
 import { report } from "./warning.js";
 
@@ -44,30 +44,6 @@ export interface PacedFetchOptions {
    * will be a wrapper around the paced client.
    */
   readonly fetch?: Fetch | undefined;
-}
-
-/** The error of a paced request that got no permits, or of a job that got no place. Neither was started. */
-export class RateLimited extends Error implements Details {
-  /** Always `RateLimited`. */
-  override readonly name = "RateLimited";
-  /** Always `rate_limited`. */
-  readonly code = "rate_limited";
-  /** Always 0, as for every error specific to this package. */
-  readonly number = 0;
-  /** Always empty, because no argument is invalid. */
-  readonly field = "";
-  /** Always `null`. */
-  readonly offset = null;
-
-  /**
-   * @param decision - The denial. Its `retryAfterMs` is the time until a retry can succeed.
-   * @param key - The key that was denied.
-   */
-  constructor(readonly decision: Decision, readonly key: KeyLike) {
-    // OpenAI's SDK replaces any error that mentions a timeout, and the decision would be lost.
-    const { kind, limit, retryAfterMs: ms } = decision;
-    super(`${kind}: the limit is ${limit}, ${ms === null ? "waiting does not help" : `try again in ${ms / 1000} s`}`);
-  }
 }
 
 /**

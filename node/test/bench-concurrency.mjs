@@ -1,7 +1,8 @@
 // Acquire and release in a concurrency limit: `node bench-concurrency.mjs REDIS_URL`.
 import assert from "node:assert";
 import Redis from "ioredis";
-import { concurrency, Limiter, shared } from "ratelimit-rs";
+import { Limiter, shared } from "ratelimit-rs";
+import { concurrency } from "ratelimit-rs/concurrency";
 import { Semaphore } from "redis-semaphore";
 import { compare } from "./bench-rounds.mjs";
 

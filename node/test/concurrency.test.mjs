@@ -1,17 +1,27 @@
 // Concurrency limits in memory. The rules themselves are tested in Rust.
 import assert from "node:assert/strict";
+import { createRequire } from "node:module";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { concurrency, ManualClock } from "ratelimit-rs";
+import { ManualClock } from "ratelimit-rs";
+import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit } from "ratelimit-rs/fetch";
 import { clearLimits, disableLimits, setClock } from "ratelimit-rs/testing";
-import { builds } from "./builds.mjs";
+import { builds } from "./concurrency-builds.mjs";
 import { until } from "./programs.mjs";
 
 setFlagsFromString("--expose-gc");
 const gc = runInNewContext("gc");
 const DENIED = { name: "RateLimited" };
+
+test("limits from import and require are separate", async () => {
+  const both = [concurrency(1), createRequire(import.meta.url)("ratelimit-rs/concurrency").concurrency(1)];
+  const leases = await Promise.all(both.map((jobs) => jobs.hold("a")));
+  await leases[0].release();
+  assert.deepEqual(await Promise.all(both.map((jobs) => jobs.inFlight("a"))), [0, 1]);
+  await leases[1].release();
+});
 
 for (const [build, { concurrency, ManualClock }] of builds) {
   test(`${build}: views share the leases, and each is released once`, async () => {

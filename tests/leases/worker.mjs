@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 
-const { concurrency } = createRequire(resolve("package.json"))("ratelimit-rs");
+const { concurrency } = createRequire(resolve("package.json"))("ratelimit-rs/concurrency");
 const [store, places, leaseMs] = process.argv.slice(2);
 const jobs = concurrency(Number(places), { name: "jobs", store, leaseMs: Number(leaseMs), onStoreError: "deny" });
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();

@@ -1,10 +1,8 @@
 // What middleware needs from a concurrency limit. It is not in `web/`, so only programs that have such a limit bundle it.
 import part from "../../dist/concurrency-http.wasm";
 import type { Decision } from "../decision.js";
-import { engine } from "../engine.js";
-import { misuse } from "../error.js";
+import { engine, load, misuse, withHttp } from "../internal.js";
 import type { Key } from "../key.js";
-import { load, withHttp } from "../parts.js";
 import { backgroundTimer, ignore, type Lease } from "./lease.js";
 
 /** A server that has not started to read a body after this time has discarded it. */

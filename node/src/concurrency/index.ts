@@ -1,23 +1,40 @@
-// Concurrency limits. Their rules are in the engine.
+// The entry point `ratelimit-rs/concurrency`. The rules are in the engine.
 import part from "../../dist/concurrency.wasm";
-import { attached } from "../attached.js";
-import { callAsync, result } from "../calls.js";
-import { type Counts, countsOf } from "../counts.js";
+import type { Counts } from "../counts.js";
 import type { Decision } from "../decision.js";
-import { engine, hot } from "../engine.js";
-import { checkOptions, misuse, show, wrongType } from "../error.js";
 import { ACQUIRE, CLOSE, IN_FLIGHT } from "../ffi.js";
+import {
+  adopt,
+  attached,
+  callAsync,
+  checkClock,
+  checkOptions,
+  checkWait,
+  countsOf,
+  engine,
+  hot,
+  load,
+  misuse,
+  openStore,
+  policiesOf,
+  RateLimited,
+  result,
+  shared,
+  show,
+  withStores,
+  wrongType,
+} from "../internal.js";
 import type { KeyLike } from "../key.js";
-import { adopt, checkClock, type OpenStore, openStore } from "../open.js";
-import { checkWait, type Stats } from "../options.js";
-import { RateLimited } from "../paced-fetch.js";
-import { load, withStores } from "../parts.js";
-import { type Policy, policiesOf } from "../policy.js";
-import { type SharedOptions, shared } from "../shared.js";
+import type { OpenStore } from "../open.js";
+import type { Stats } from "../options.js";
+import type { Policy } from "../policy.js";
+import type { SharedOptions } from "../shared.js";
 import { Gate, rejectNextMiddleware } from "./gate.js";
 import { HeldLease, type Holder, type Lease, releaseAbandoned } from "./lease.js";
 import { nextId, Places } from "./places.js";
 import type { AcquireOptions, Concurrency, ConcurrencyOptions } from "./types.js";
+
+export type { AcquireOptions, Concurrency, ConcurrencyOptions, Lease };
 
 /**
  * Creates a limit on the jobs in flight per key, across all processes that share its store. Leases are renewed in the
@@ -26,6 +43,8 @@ import type { AcquireOptions, Concurrency, ConcurrencyOptions } from "./types.js
  * It is not a lock: work is never interrupted, so a store failure or a stalled process can exceed the limit.
  *
  * ```js
+ * import { concurrency } from "ratelimit-rs/concurrency";
+ *
  * const jobs = concurrency(3);
  * assert.equal(await jobs.run("ada", () => jobs.inFlight("ada")), 1);
  * ```

@@ -1,11 +1,11 @@
 // Leases, and the timers that renew them. The engine decides when.
-import { type CallTarget, callAsync, PendingCall } from "../calls.js";
+import type { CallTarget } from "../calls.js";
 import type { Counts } from "../counts.js";
 import type { Decision } from "../decision.js";
-import { hot, platform } from "../engine.js";
 import { OUTCOME, RELEASE, RENEW, RENEW_ALONE, SLEEPS } from "../ffi.js";
+import { callAsync, finalizer, hot, PendingCall, platform, weak } from "../internal.js";
 import type { SlidingWindow } from "../policy.js";
-import { finalizer, type Weak, weak } from "../weak.js";
+import type { Weak } from "../weak.js";
 import { startById } from "./places.js";
 
 /** A place in a concurrency limit. It is renewed until it is released or garbage-collected. */

@@ -1,16 +1,12 @@
 // The engine's side of a concurrency limit.
-import { attached } from "../attached.js";
-import { callAsync, result } from "../calls.js";
 import type { Counts } from "../counts.js";
-import { hot } from "../engine.js";
 import { CLEAR, COST, FREE, IS_LIST, LEASE, LIMITER, NOW, OPERATION, PLACES, TIMEOUT } from "../ffi.js";
+import { attached, callAsync, finalizer, hot, result, weak } from "../internal.js";
 import type { KeyLike } from "../key.js";
-import { finalizer, type Weak, weak } from "../weak.js";
-
-let lastId = 0;
+import type { Weak } from "../weak.js";
 
 /** Returns an ID for a limit or a lease. None is reused, so a second release does nothing. */
-export const nextId = (): number => ++lastId;
+export const nextId = (): number => ++attached.lastLeaseId;
 
 /** Starts an operation that needs only the ID of a lease or a limit. */
 export function startById(operation: number, id: number, nowMs = NaN): void {

@@ -176,7 +176,7 @@ test("publint and arethetypeswrong find no problem", async () => {
   const { stdout } = await run(attw, ["--format", "json", "--no-definitely-typed", archives.package], settings);
   const { analysis } = JSON.parse(stdout);
   const web = ["express", "fastify", "koa", "hono", "fetch", "next", "nest", "cloudflare"].map((name) => `./${name}`);
-  assert.deepEqual(Object.keys(analysis.entrypoints).toSorted(), [".", ...web, "./testing", "./prometheus", "./opentelemetry", "./package.json", "./wasm"].toSorted());
+  assert.deepEqual(Object.keys(analysis.entrypoints).toSorted(), [".", ...web, "./concurrency", "./testing", "./prometheus", "./opentelemetry", "./package.json", "./wasm"].toSorted());
   assert.deepEqual(analysis.problems, []);
 });
 

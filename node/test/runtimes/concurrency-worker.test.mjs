@@ -11,7 +11,8 @@ import { bundleWorker, startWorker } from "./workerd.mjs";
 
 const program = (store) => `
   import { env } from "cloudflare:workers";
-  import { concurrency, onWarning, redisThrough } from "ratelimit-rs";
+  import { onWarning, redisThrough } from "ratelimit-rs";
+  import { concurrency } from "ratelimit-rs/concurrency";
   import { rateLimit } from "ratelimit-rs/fetch";
   export { RateLimitStore } from "ratelimit-rs/cloudflare";
 

@@ -5,7 +5,7 @@ import { after, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import Redis from "ioredis";
-import { builds } from "../builds.mjs";
+import { builds } from "../concurrency-builds.mjs";
 import { until } from "../programs.mjs";
 import { startRedis } from "../redis.mjs";
 
@@ -46,7 +46,8 @@ describe("leases", { concurrency: true }, () => {
   ]) {
     test(`of ${entry} share one timer, which lets the process exit`, async () => {
       const program = `
-        const { concurrency } = require("${entry}");
+        require.cache[require.resolve("ratelimit-rs")] = { loaded: true, exports: require("${entry}") };
+        const { concurrency } = require("ratelimit-rs/concurrency");
         const timers = new Set();
         require("node:async_hooks").createHook({
           init: (id, type) => type === "Timeout" && timers.add(id), destroy: (id) => timers.delete(id),

@@ -1,6 +1,6 @@
 /** Concurrency limits. Released lines stay as they are. */
-import type { AcquireOptions, Concurrency, ConcurrencyOptions, Lease } from "ratelimit-rs";
-import { concurrency } from "ratelimit-rs";
+import type { AcquireOptions, Concurrency, ConcurrencyOptions, Lease } from "ratelimit-rs/concurrency";
+import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit } from "ratelimit-rs/fetch";
 
 const options: ConcurrencyOptions = { name: "jobs", store: "memory://", leaseMs: 5000, onStoreError: "deny" };
