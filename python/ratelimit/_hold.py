@@ -3,6 +3,7 @@
 import functools
 import inspect
 from collections.abc import Callable
+from contextlib import AsyncContextDecorator, ContextDecorator
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
 from ._decorate import async_generator_within
@@ -15,6 +16,8 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 R = TypeVar("R")
+
+FROM_CONTEXTMANAGER = ContextDecorator, AsyncContextDecorator
 
 
 class Hold:
@@ -57,14 +60,15 @@ class Hold:
         return Hold(self._jobs, self._key(*args, **options) if callable(self._key) else self._key, self._timeout)
 
     def _wrap(self, function: Callable[..., Any]) -> Any:
-        hides_generator = inspect.isgeneratorfunction(inspect.unwrap(function))
+        inner = inspect.unwrap(function)
+        hides_generator = inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner)
 
         def plain(*args: Any, **options: Any) -> Any:
             with self._of_call(args, options):
                 result = function(*args, **options)
             if inspect.iscoroutine(result) or (hides_generator and inspect.isgenerator(result)):
                 result.close()
-            elif not inspect.isasyncgen(result):
+            elif not (inspect.isasyncgen(result) or (hides_generator and isinstance(result, FROM_CONTEXTMANAGER))):
                 return result
             advice = "put @jobs.hold(key) directly above the `def` that does the work"
             raise TypeError(f"function returned {type(result).__name__}, which would run without a place: {advice}")

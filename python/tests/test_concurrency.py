@@ -6,7 +6,7 @@ import threading
 import time
 from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any
 from uuid import uuid4
@@ -109,6 +109,10 @@ def test_generators_hold_their_place_until_they_end() -> None:
     assert (list(rows("ada")), next(rows("ada")), asyncio.run(read()), jobs.in_flight("ada")) == ([1], 1, [1], 0)
     with pytest.raises(TypeError, match="returned coroutine, which would run without a place"):
         _ = jobs.hold("ada")(lambda: asyncio.sleep(0))()
+    with pytest.raises(TypeError, match="ContextManager, which would run without a place"):
+        jobs.hold("ada")(contextmanager(rows))("ada")
+    with pytest.raises(TypeError, match="ContextManager, which would run without a place"):
+        jobs.hold("ada")(asynccontextmanager(chunks))()
 
 
 @pytest.mark.parametrize(

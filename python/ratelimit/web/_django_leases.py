@@ -1,16 +1,14 @@
 """Keeps the places of a Django request until its view and its response have ended."""
 
+import threading
 from typing import Any
-from weakref import WeakKeyDictionary
 
 from asgiref.sync import SyncToAsync
-from django.core.signals import request_finished
 
 from .._lease import Lease
-from ._held_body import release
+from ._held_body import HeldBody
 
-by_context: "WeakKeyDictionary[object, list[Lease]]" = WeakKeyDictionary()
-"""The leases of each ASGI request. `request_finished` does not name its request, but runs in its thread context."""
+of_thread = threading.local()
 
 
 def release_with(request: Any, lease: Lease) -> None:
@@ -24,13 +22,13 @@ def release_with(request: Any, lease: Lease) -> None:
             lease.release()
 
     request.close = close_and_release
-    if hasattr(request, "scope") and (context := SyncToAsync.thread_sensitive_context.get(None)):
-        # Connected late, so that other applications pay nothing. Django ignores a duplicate.
-        request_finished.connect(release_cancelled)
-        by_context.setdefault(context, []).append(lease)
+    # Under ASGI, Django closes nothing after a disconnect or an error in a stream. But each request has its own thread,
+    # which outlives both the response and a sync view.
+    context = SyncToAsync.thread_sensitive_context.get(None) if hasattr(request, "scope") else None
+    if context and (executor := SyncToAsync.context_to_thread_executor.get(context)):
+        executor.submit(release_with_thread, lease)
 
 
-def release_cancelled(**_: Any) -> None:
-    """A disconnect leaves no response to close. A sync view outlives it, but this runs in that view's thread."""
-    if context := SyncToAsync.thread_sensitive_context.get(None):
-        release(by_context.pop(context, ()))
+def release_with_thread(lease: Lease) -> None:
+    """Releases a lease when the current thread ends, which drops its local data."""
+    vars(of_thread).setdefault("held", []).append(HeldBody((), [lease]))

@@ -140,7 +140,7 @@ class Rule:
         charge.decision, charge.lease = decision, lease
         exchange.charges.append(charge)
         exchange.has_dry_run = exchange.has_dry_run or self.dry_run
-        if exchange.has_dry_run and jobs._has_store:
+        if exchange.has_dry_run:
             warn_of_shared_counters(exchange.charges)
         if decision:
             exchange.leases += (lease,)

@@ -10,6 +10,7 @@ from rest_framework.request import Request
 from rest_framework.settings import api_settings
 from rest_framework.throttling import BaseThrottle
 
+from .._lease import Lease
 from ._django_routes import class_and_action
 from ._function import run
 from ._report import report_once
@@ -33,6 +34,19 @@ class ThrottledRequest(DjangoRequest):
     def is_on_way_in(self) -> bool:
         match = self._given.resolver_match
         return match is None or type(self.view) is class_and_action(match.func, self.method)[0]
+
+    def release_at_end(self, lease: Lease) -> None:
+        super().release_at_end(lease)
+        # A test has called the view directly, so nobody will close the request.
+        if self._given.resolver_match is None:
+            for name in ("finalize_response", "raise_uncaught_exception"):
+                if method := getattr(self.view, name, None):
+                    setattr(self.view, name, functools.partial(release_before, lease, method))
+
+
+def release_before(lease: Lease, method: Any, /, *args: Any, **options: Any) -> Any:
+    lease.release()
+    return method(*args, **options)
 
 
 class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework has no types.

@@ -1,4 +1,4 @@
-"""One service in each framework, with two places. `/stream` never ends, and `/work` runs until `/finish`."""
+"""One service in each framework, with two places. `/stream` runs until `/break`, and `/work` runs until `/finish`."""
 
 import asyncio
 import gc
@@ -15,20 +15,22 @@ from ratelimit.web import RateLimit, RateLimitMiddleware
 gc.disable()
 jobs = Concurrency(2, name="streams", store=os.environ["LIMITS"], lease_ms=3_600_000, deadline_ms=30_000)
 limit = RateLimit(jobs, key=lambda: "ada", methods=["GET"])
-finished = threading.Event()
+finished, broken = threading.Event(), threading.Event()
 urlpatterns: list[Any] = []
 
 
 def chunks() -> Iterator[bytes]:
-    while True:
+    while not broken.is_set():
         yield b"chunk\n"
         time.sleep(0.01)
+    raise ZeroDivisionError
 
 
 async def async_chunks() -> AsyncIterator[bytes]:
-    while True:
+    while not broken.is_set():
         yield b"chunk\n"
         await asyncio.sleep(0.01)
+    raise ZeroDivisionError
 
 
 def handle(action: str, plain: Callable[[bytes], Any], stream: Callable[[], Any]) -> Any:
@@ -37,6 +39,8 @@ def handle(action: str, plain: Callable[[bytes], Any], stream: Callable[[], Any]
         finished.wait(60)
     elif action == "finish":
         finished.set()
+    elif action == "break":
+        broken.set()
     elif action == "fail":
         raise ZeroDivisionError
     return stream() if action == "stream" else plain(b"%d" % jobs.in_flight("ada"))

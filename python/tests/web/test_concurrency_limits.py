@@ -9,8 +9,9 @@ from typing import Any
 import flask
 import httpx
 import pytest
-from fastapi import FastAPI
+from fastapi import FastAPI, WebSocket, WebSocketDisconnect
 from fastapi.responses import StreamingResponse
+from fastapi.testclient import TestClient
 from interpreter import said
 
 from ratelimit import Concurrency
@@ -77,6 +78,22 @@ def test_an_asgi_stream_holds_its_place(has_middleware: bool) -> None:
     assert (asyncio.run(main()), jobs.in_flight("ada")) == (["1", "1"], 0)
 
 
+@pytest.mark.parametrize("has_middleware", [False, True])
+def test_a_websocket_holds_its_place(has_middleware: bool) -> None:
+    jobs, app = Concurrency(1), FastAPI()
+    limit = RateLimit(jobs, key=ada)
+
+    @app.websocket("/", dependencies=[] if has_middleware else [limit.fastapi()])
+    async def chat(socket: WebSocket) -> None:
+        await socket.accept()
+        await socket.receive()
+
+    client = TestClient(limit.asgi(app) if has_middleware else app)
+    with client.websocket_connect("/"), pytest.raises(WebSocketDisconnect), client.websocket_connect("/"):
+        pass
+    assert (jobs.stats()[:2], jobs.in_flight("ada")) == ((1, 1), 0)
+
+
 def test_django_frees_the_places_of_throttles_and_of_views_in_tests() -> None:
     program = """
         import gc, logging, django
@@ -91,10 +108,11 @@ def test_django_frees_the_places_of_throttles_and_of_views_in_tests() -> None:
         limit = RateLimit(jobs, key=lambda: "ada")
         view = lambda request: http.HttpResponse(jobs.in_flight("ada"))
         urlpatterns = [urls.path("", api_view()(throttle_classes([limit.drf])(view)))]
-        for get in test.Client().get, lambda path: limit.django(view)(test.RequestFactory().get(path)):
+        direct = lambda view: lambda path: view(test.RequestFactory().get(path))
+        for get in test.Client().get, direct(limit.django(view)), direct(urlpatterns[0].callback):
             print(int(get("/").content), jobs.in_flight("ada"))
     """
-    assert said(program).split() == ["1", "0", "1", "0"]
+    assert said(program).split() == ["1", "0"] * 3
 
 
 def test_denials_roll_back_in_both_directions() -> None:
@@ -113,6 +131,13 @@ def test_a_dry_run_counts_but_does_not_deny() -> None:
     client = client_of(RateLimit(jobs, key=ada, dry_run=True))
     with client.get("/file"):
         assert (client.get("/").status_code, jobs.stats()[:2]) == (200, (1, 1))
+
+
+def test_a_dry_run_warns_if_it_takes_enforced_places(caplog: pytest.LogCaptureFixture) -> None:
+    jobs = Concurrency(2)
+    for tried, warns in (Concurrency(1), False), (jobs.with_limit(1), True):
+        client_of(RateLimit(tried, dry_run=True), RateLimit(jobs)).get("/")
+        assert ("shared_counters" in caplog.text) is warns
 
 
 @pytest.mark.parametrize("options", [{"cost": 2}, {"refund_if": [500]}, {"lockout_ms": 1000}])

@@ -56,6 +56,9 @@ def test_a_place_lasts_as_long_as_handler_and_body(name: str) -> None:
             with connected(server, "/stream"):
                 assert server.ask("/count").status == 429
         wait_until_held(0)
+        with connected(server, "/stream"):
+            server.ask("/break", "POST")
+            wait_until_held(0)
         assert server.ask("/count").status == 200
 
 
