@@ -23,7 +23,7 @@ test("limits from import and require are separate", async () => {
   await leases[1].release();
 });
 
-for (const [build, { concurrency, ManualClock }] of builds) {
+for (const [build, { concurrency, ManualClock, redisThrough }] of builds) {
   test(`${build}: views share the leases, and each is released once`, async () => {
     const [jobs, key] = [concurrency(1), ["team", "ada"]];
     const first = await jobs.hold(key);
@@ -72,6 +72,12 @@ for (const [build, { concurrency, ManualClock }] of builds) {
     );
     await kept.release();
     assert.equal(await jobs.inFlight("a"), 0);
+  });
+
+  test(`${build}: ready tests the store`, async () => {
+    await concurrency(1).ready(0);
+    const store = redisThrough(() => Promise.reject(new Error("down")));
+    await assert.rejects(concurrency(1, { name: "down", store }).ready(10), { code: "not_ready" });
   });
 
   test(`${build}: invalid arguments are named`, async () => {

@@ -1,7 +1,7 @@
 // What middleware needs from a concurrency limit. It is not in `web/`, so only programs that have such a limit bundle it.
 import part from "../../dist/concurrency-http.wasm";
 import type { Decision } from "../decision.js";
-import { engine, load, misuse, withHttp } from "../internal.js";
+import { engine, load, misuse, platform, withHttp } from "../internal.js";
 import type { Key } from "../key.js";
 import { backgroundTimer, ignore, type Lease } from "./lease.js";
 
@@ -14,6 +14,8 @@ export class Gate {
 
   constructor(
     readonly limit: number,
+    /** What holds the leases, for `sharesCounters`. */
+    readonly wide: object,
     readonly acquire: (key: Key) => Promise<Lease | Decision>,
     options: object,
   ) {
@@ -39,9 +41,6 @@ export class Gate {
   refund(_: Key, decision: Decision): Promise<void> | undefined {
     return this.#leases.get(decision)?.release();
   }
-
-  readonly settle = (): never => reject("settle");
-  readonly reset = (): never => reject("reset");
 }
 
 function reject(name: string): never {
@@ -113,7 +112,7 @@ export class RequestLease {
       clearTimer();
       const { done, value } = await reader.read();
       // If the client has already left, workerd reads one chunk and drops the body without cancelling it.
-      if (chunks++ === 0) clearTimer = backgroundTimer(finish, UNREAD_MS);
+      if (chunks++ === 0 && platform.requestContext) clearTimer = backgroundTimer(finish, UNREAD_MS);
       if (!done) return controller.enqueue(value);
       // Released first, so that the client's next request finds the place free.
       await finish();

@@ -74,8 +74,9 @@ export function concurrency(limit: number, options: ConcurrencyOptions = {}): Co
   );
   const policies = policiesOf(wide, "");
   const common = { name, store, deadlineMs, onStoreError, maxIdentities, maxWaiters, clock } as SharedOptions;
-  const counts = store === undefined ? openInProcess(policies, common) : (countsOf(shared(policies, common)) as Counts);
-  return new ConcurrencyLimit(name, limit, new Places(counts));
+  const stored = store === undefined ? undefined : shared(policies, common);
+  const counts = stored ? (countsOf(stored) as Counts) : openInProcess(policies, common);
+  return new ConcurrencyLimit(name, limit, new Places(counts, stored));
 }
 
 function openInProcess(policies: Policy[], { name = "", clock, ...options }: SharedOptions): Counts {
@@ -123,6 +124,15 @@ class ConcurrencyLimit implements Concurrency {
   async inFlight(key: KeyLike): Promise<number> {
     releaseAbandoned();
     return attached.isAllDisabled ? 0 : callAsync(this.#places.counts, () => this.#places.start(IN_FLIGHT, key));
+  }
+
+  async ready(timeoutMs: number): Promise<void> {
+    checkWait(timeoutMs, undefined);
+    await this.#places.stored?.ready(timeoutMs);
+  }
+
+  async clear(): Promise<void> {
+    await this.#places.clear();
   }
 
   stats(): Stats {
@@ -176,14 +186,10 @@ class ConcurrencyLimit implements Concurrency {
       const decision = await this.#acquire(key, id);
       return decision.allowed ? this.#lease(key, id, decision, "request") : decision;
     };
-    return new Gate(this.limit, acquire, options);
+    return new Gate(this.limit, this.#places.stored ?? this.#places, acquire, options);
   }
 
   rejectNextMiddleware(): never {
     rejectNextMiddleware();
-  }
-
-  clear(): Promise<unknown> {
-    return this.#places.clear();
   }
 }

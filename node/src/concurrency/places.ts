@@ -3,6 +3,7 @@ import type { Counts } from "../counts.js";
 import { CLEAR, COST, FREE, IS_LIST, LEASE, LIMITER, NOW, OPERATION, PLACES, TIMEOUT } from "../ffi.js";
 import { attached, callAsync, finalizer, hot, result, weak } from "../internal.js";
 import type { KeyLike } from "../key.js";
+import type { SharedLimiter } from "../shared.js";
 import type { Weak } from "../weak.js";
 
 /** Returns an ID for a limit or a lease. None is reused, so a second release does nothing. */
@@ -32,8 +33,11 @@ const collected = /* @__PURE__ */ finalizer<[number, Weak<Places>]>(([id, refere
 export class Places {
   readonly #id = nextId();
 
-  /** `counts` is the wide limiter, whose grants are the leases. */
-  constructor(readonly counts: Counts) {
+  /** `counts` is the wide limiter, whose grants are the leases. With a store, `stored` is its public object. */
+  constructor(
+    readonly counts: Counts,
+    readonly stored?: SharedLimiter,
+  ) {
     const reference = weak(this);
     collected?.register(this, [this.#id, reference]);
     attached.places ??= new Set();

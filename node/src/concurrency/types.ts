@@ -65,6 +65,15 @@ export interface Concurrency {
    * @param key - Who or what is limited, such as a user ID.
    */
   inFlight(key: KeyLike): Promise<number>;
+  /**
+   * Waits until a test write to the store succeeds. Use it at startup and in health checks.
+   *
+   * @param timeoutMs - The longest time to wait, in milliseconds, or `Infinity` for no timeout.
+   * @throws Rejects with the code `not_ready` after the timeout. The message gives the cause.
+   */
+  ready(timeoutMs: number): Promise<void>;
+  /** Frees all places, for tests. The leases of other processes return at their renewal. */
+  clear(): Promise<void>;
   /** Returns the number of decisions of each kind that this limit and its views have made in this process. */
   stats(): Stats;
   /** Rejects waiting calls, and future ones with a timeout, with the code `closed`. Leases stay valid. */

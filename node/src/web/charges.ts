@@ -1,5 +1,5 @@
 // Tracks the permits that a request took, across nested middleware.
-import type { RequestLease } from "../concurrency/gate.js";
+import type { Gate, RequestLease } from "../concurrency/gate.js";
 import type { Decision } from "../decision.js";
 import type { Header } from "../http.js";
 import type { Key } from "../key.js";
@@ -12,6 +12,8 @@ import { type Warn, ignored } from "./warnings.js";
 /** What a refund needs from a limit. */
 export interface Charged {
   readonly limiter: RequestLimiter;
+  /** Set for a concurrency limit, whose place a handler cannot settle, refund or reset. */
+  readonly gate: Gate | undefined;
   /** For messages, and for settling by name. */
   readonly name: string;
   readonly isDryRun: boolean;
@@ -185,7 +187,7 @@ export class Charges {
   /** Settles the charges of a limit at `cost`, or refunds them if that is `null`. Returns the calls in flight. */
   correct(owner: object, cost: number | null): unknown[] {
     const open = this.all.filter(({ limit, state }) => state !== "closed" && state !== "denied" &&
-      limit.owners.includes(owner));
+      !limit.gate && limit.owners.includes(owner));
     return open.map((charge) => {
       const call = this.#correction(charge, cost);
       charge.state = "closed";
@@ -197,7 +199,7 @@ export class Charges {
   reset(owner: object): unknown[] {
     return this.all.map((charge) => {
       const { limit, limit: { limiter, owners, warn }, key, correction } = charge;
-      if (key === undefined || !owners.includes(owner)) return undefined;
+      if (key === undefined || limit.gate || !owners.includes(owner)) return undefined;
       charge.state = "closed";
       this.#denied = this.#denied?.filter((other) => other !== charge);
       if (countsOnly(limiter)) return ignored(warn, "reset", ONLY_COUNTS);

@@ -25,7 +25,8 @@ export function logDryRun(warn: Warn, reason: string, name: string, request: () 
 export function warnOfSharedCounters(all: readonly Charge[], newest: Charge): void {
   for (const { limit, taken } of all) {
     if (limit.isDryRun === newest.limit.isDryRun || !taken || !newest.taken) continue;
-    if (!sharesCounters(limit.limiter, newest.limit.limiter) || !isSameKey(taken.key, newest.taken.key)) continue;
+    if (!sharesCounters(limit.gate?.wide ?? limit.limiter, newest.limit.gate?.wide ?? newest.limit.limiter)) continue;
+    if (!isSameKey(taken.key, newest.taken.key)) continue;
     const { warn, name } = limit.isDryRun ? limit : newest.limit;
     const instead = "Give the dry run its own limiter, with its own name in a store";
     warn("shared_counters", `the dry run "${name}" spends the permits of a limit that is enforced, because they share a counter. ${instead}`);

@@ -1,5 +1,6 @@
 // Holds a request's place in a concurrency limit until its handler and its Node.js response have both ended.
 import type { ServerResponse } from "node:http";
+import type { Server, Socket } from "node:net";
 import type { Duplex, Writable } from "node:stream";
 import type { Lease } from "../concurrency/lease.js";
 import type { Charges } from "./charges.js";
@@ -33,6 +34,7 @@ export class Watch {
   readonly #sources: Duplex[] = [];
   #handlers = 0;
   #isClosed = false;
+  #watchesSocket = false;
   /** Whether the application is known to have nothing more to write, apart from its piped streams. */
   #isWritten: boolean;
   #orphanMs = 0;
@@ -40,7 +42,8 @@ export class Watch {
 
   constructor(response: Watched, reply: FastifyReply | undefined) {
     this.#response = response;
-    this.#isWritten = response.writableEnded;
+    // A WebSocket ends with its connection, and nobody ends its response.
+    this.#isWritten = response.writableEnded || Object(response.req).upgrade === true;
     // Lambda adapters emit only `finish`, and an aborted response only `close`.
     for (const event of ["finish", "close"]) {
       response.once(event, () => {
@@ -51,6 +54,10 @@ export class Watch {
     response.on("pipe", (source) => {
       this.#sources.push(source as Duplex);
       this.#isWritten = true;
+    });
+    // `pipeline` from a generator or a web stream emits no `pipe`. It only removes this listener when it has stopped.
+    response.on("removeListener", (event, listener) => {
+      if (event === "drain" && listener.name === "resume" && response.destroyed) this.#isWritten = true;
     });
     afterEnd(response, () => {
       this.#sources.length = 0;
@@ -92,6 +99,12 @@ export class Watch {
     const transport = this.#response.stream ?? this.#response.socket;
     if (this.#handlers > 0 || (!this.#isClosed && transport && !transport.destroyed)) return;
     const isQueued = !this.#isClosed && !transport && this.#response.req?.socket?.destroyed === false;
+    if (!this.#isWritten && !this.#watchesSocket && transport?.destroyed && !this.#response.stream) {
+      this.#watchesSocket = true;
+      onAbandoned(this.#response, transport as Socket, () => {
+        this.#isWritten = true;
+      });
+    }
     const hasEnded = this.#isWritten && this.#sources.every(hasStopped);
     if (isQueued ? this.#response.writableEnded : hasEnded || this.#orphanMs >= MAX_ORPHAN_MS) {
       for (const lease of this.#leases.splice(0)) void lease.release();
@@ -102,6 +115,24 @@ export class Watch {
       this.#update();
     }, POLL_MS).unref();
   }
+}
+
+/**
+ * Reports that the application has destroyed a closed connection, or does so later. That is how Express ends a handler
+ * that throws in the middle of its response.
+ */
+function onAbandoned(response: ServerResponse, socket: Socket & { server?: Server }, action: () => void): void {
+  // Their emulated sockets do not show who closed them.
+  if ("Bun" in globalThis || "Deno" in globalThis) return;
+  // A client can also provoke a timeout, or a `clientError` listener.
+  const mayBeClient =
+    socket.readableEnded || socket.errored || socket.timeout || socket.server?.listenerCount("clientError") !== 0;
+  if (response.errored || !mayBeClient) action();
+  const { destroy } = socket;
+  socket.destroy = (error) => {
+    if (error === undefined) action();
+    return destroy.call(socket, error);
+  };
 }
 
 /** `pipe` does not destroy its source at a disconnect. The source goes on until it ends or its buffer is full. */

@@ -32,6 +32,7 @@ const warnProcess = warnOnce();
 /** One limiter with the options of a middleware. */
 export class FixedLimit<R, C, O extends Options<R, C>> {
   readonly limiter: RequestLimiter;
+  readonly gate: Gate | undefined;
   readonly terms: number;
   readonly name: string;
   readonly isDryRun: boolean;
@@ -42,7 +43,6 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   readonly #policies: readonly Policy[];
   readonly #key: KeyReader<R, C>;
   readonly #onlyCounts: boolean;
-  readonly #gate: Gate | undefined;
   readonly #usage: Usage;
   /** Header templates for allowed requests, indexed by policy. */
   readonly #templates: Template[] = [];
@@ -61,9 +61,9 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     this.name = options.name ?? limiter.name ?? options.names?.[0] ?? "default";
     this.isDryRun = options.dryRun === true;
     this.#key = keyReader(options, platform, warn);
-    this.#gate = limiter.leaseGate?.(options);
-    this.limiter = (this.#gate ?? limiter) as RequestLimiter;
-    this.terms = termsOf(this, this.#policies, { names: namesOf(limiter, options), fields, saturatedStatus }, this.#gate?.makeTerms);
+    this.gate = limiter.leaseGate?.(options);
+    this.limiter = (this.gate ?? limiter) as RequestLimiter;
+    this.terms = termsOf(this, this.#policies, { names: namesOf(limiter, options), fields, saturatedStatus }, this.gate?.makeTerms);
     this.#onlyCounts = onlyCounts(limiter, options, warn);
     this.refundIf = this.#onlyCounts ? undefined : options.refundIf;
     const canBeLate = isShared(limiter) || this.refundIf !== undefined;
@@ -123,7 +123,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
       cost = 1;
     }
     this.#usage.note();
-    const decision = this.#gate?.enter(key, this.#charges(request)) ?? this.limiter.check(key, this.#onlyCounts ? 1 : cost);
+    const decision = this.gate?.enter(key, this.#charges(request)) ?? this.limiter.check(key, this.#onlyCounts ? 1 : cost);
     return this.#onDecision(request, context, key, decision);
   }
 

@@ -44,7 +44,7 @@ function isEnforced({ options }: Passed): boolean {
 /** Such a limit has no cost to correct. */
 function isConcurrency(limit: Passed, request: object): boolean {
   if (typeof limit.source !== "function") return "leaseGate" in limit.source;
-  return chargesIn(request)?.all.some(({ limit: { owners, limiter } }) => owners.includes(limit) && "makeTerms" in limiter) ?? false;
+  return chargesIn(request)?.all.some(({ limit: { owners, gate } }) => gate && owners.includes(limit)) ?? false;
 }
 
 /** Returns the request's last rate limit, or else the one with this name together with its dry runs. */

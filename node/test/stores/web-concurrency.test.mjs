@@ -2,10 +2,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer, get, globalAgent } from "node:http";
+import { createServer, get, globalAgent, ServerResponse } from "node:http";
 import { connect } from "node:net";
+import { pipeline } from "node:stream/promises";
 import { describe, mock, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import Express from "express";
 import Fastify from "fastify";
 import { Limiter, onWarning } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
@@ -139,6 +141,83 @@ test("a handler that never ends its response loses its place 5 minutes after a d
   assert.deepEqual([heldMs, await jobs.inFlight("a")], [300_000, 0]);
 });
 
+describe("an Express handler that never calls end", { concurrency: true }, () => {
+  async function* after(work) {
+    await work;
+    yield* endless();
+  }
+  const fail = (_, work) => work.then(() => Promise.reject(new Error("expected")));
+  const close = (client) => client.end();
+  for (const [style, handle, disconnect] of [
+    ["pipes a generator", (response, work) => pipeline(after(work), response).catch(() => {}), close],
+    ["destroys its response", (response, work) => work.then(() => response.destroy(new Error("expected")))],
+    ["throws", fail],
+    ["throws after a disconnect", fail, close],
+    ["throws after a reset", fail, (client) => client.resetAndDestroy()],
+    ["throws after a malformed request", fail, (client) => client.write("?\r\n")],
+  ]) {
+    test(`and ${style} holds its place until it ends`, async (context) => {
+      const [jobs, work] = [concurrency(1), latch()];
+      const app = Express().use(express.rateLimit(jobs, { key }), (_, response) => {
+        response.write("a");
+        return handle(response, work);
+      });
+      const client = connect((await served(context, createServer(app))).port, "127.0.0.1");
+      client.write("GET / HTTP/1.1\r\nhost: localhost\r\n\r\n");
+      await once(client, "data");
+      disconnect?.(client);
+      await sleep(250);
+      assert.equal(await jobs.inFlight("a"), 1);
+      work.lift();
+      await holds(jobs, 0);
+    });
+  }
+});
+
+test("a WebSocket holds its place until it closes", async (context) => {
+  const [jobs, app] = [concurrency(1), Fastify()];
+  await app.register(fastify.rateLimit, { limit: jobs, key });
+  await app.get("/", (_, reply) => void reply.hijack()).ready();
+  // What @fastify/websocket does.
+  app.server.on("upgrade", (request, socket) => {
+    const response = new ServerResponse(request);
+    response.assignSocket(socket.resume().on("end", () => socket.end()));
+    app.routing(request, response);
+  });
+  const client = connect((await served(context, app.server)).port, "127.0.0.1");
+  client.write("GET / HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n");
+  await holds(jobs, 1);
+  client.end();
+  await holds(jobs, 0);
+});
+
+test("settle, refund and reset leave the place held", async () => {
+  const jobs = concurrency(1);
+  const limit = rateLimit(() => jobs, { key });
+  for (const correct of [limit.settle, limit.refund, limit.reset]) {
+    const handler = limit(async (request) => {
+      await correct(request, 0);
+      return Response.json(await jobs.inFlight("a"));
+    });
+    assert.equal(await (await handler(request())).json(), 1);
+  }
+});
+
+test("a dry run warns if it takes enforced places", async (context) => {
+  const codes = [];
+  onWarning(({ code }) => codes.push(code));
+  context.after(() => onWarning(() => {}));
+  const [jobs, stored] = [concurrency(2), () => concurrency(2, { name: "dry", store: "memory://" })];
+  for (const [tried, enforced, warns] of [
+    [concurrency(1), jobs, false],
+    [jobs.withLimit(1), jobs, true],
+    [stored(), stored(), true],
+  ]) {
+    await rateLimit(tried, { key, dryRun: true })(rateLimit(enforced, { key })(() => new Response()))(request());
+    assert.equal(codes.splice(0).includes("shared_counters"), warns);
+  }
+});
+
 test("pipelined requests free their places after a disconnect", async (context) => {
   const [jobs, work] = [concurrency(3), latch()];
   const app = await start(context, "Express 5", () => [{ path: "/", limits: [[jobs, { key }]], answer: () => work }]);
@@ -186,11 +265,15 @@ test("a Fetch body frees its place if it fails, or once its source is cancelled"
   assert.equal(await jobs.inFlight("a"), 0);
 });
 
-test("a Fetch body that is not read frees its place, and stays readable", async () => {
-  const jobs = concurrency(1);
+test("a Fetch body that is not read frees its place, but one with a slow reader does not", async () => {
+  const [jobs, slow] = [concurrency(1), concurrency(1)];
+  const stream = await rateLimit(slow, { key })(() => new Response(ReadableStream.from(endless())))(request());
+  const reader = stream.body.getReader();
+  await reader.read();
   const response = await rateLimit(jobs, { key })(() => new Response("hello"))(request());
   await holds(jobs, 0);
-  assert.equal(await response.text(), "hello");
+  assert.deepEqual([await response.text(), await slow.inFlight("a")], ["hello", 1]);
+  await reader.cancel();
 });
 
 test("denials match the vectors", async () => {
