@@ -31,6 +31,11 @@ struct Acquire {
     ends_ms: Option<u64>,
     /// A call joins the queue only when it has to sleep, so calls that find room do not wait for each other's round trips.
     is_queued: bool,
+    /// Lifted once it has joined, so that it can always return to its turn.
+    max_waiters: u32,
+    /// The free places that the store last reported to this call, or to the waiters before it.
+    room: u32,
+    has_discarded_grant: bool,
     /// The check in flight, and when it was sent.
     check: Option<(StoreCheck, u64)>,
     denial: Decision,
@@ -61,6 +66,9 @@ impl Places {
             turn: self.ledger.next_turn(self.limit),
             ends_ms: (timeout_ms > 0).then(|| now_ms.saturating_add(timeout_ms)),
             is_queued: false,
+            max_waiters: self.wide.settings().max_waiters,
+            room: 0,
+            has_discarded_grant: false,
             check: None,
             denial: denied(Kind::Denied, self.decision(DecidedBy::Store, now_ms)),
             was_busy: None,
@@ -75,7 +83,8 @@ impl Places {
     pub(super) fn yield_place(&self, key: KeyRef<'_>, acquired_ms: u64) {
         if !self.is_in_memory && self.test_clock().is_none() {
             let now_ms = self.wide.steady_ms();
-            self.ledger.yield_until(key, now_ms + (now_ms.saturating_sub(acquired_ms) / 10).min(SHORT_PAUSE_MS));
+            // Dividing first lets jobs of under 10 ms add up to a pause.
+            self.ledger.yield_until(key, now_ms + (now_ms / 10).saturating_sub(acquired_ms / 10).min(SHORT_PAUSE_MS));
         }
     }
 
@@ -128,8 +137,20 @@ impl Acquire {
             self.check.get_or_insert_with(|| (places.view.check_in_store(key, true, left_ms), now_ms));
         let (result, sent_ms) = (check.poll(waker).answer()?, *sent_ms);
         (self.check, self.was_busy) = (None, result.as_ref().err().map(Failure::is_busy));
+        self.room = 0;
         Ok(match result {
-            Ok(grant) if grant.is_allowed() => places.admit(key, None, grant, Some(grant), sent_ms),
+            // The caller or the store has stalled for a whole lease, so someone else may have the place by now.
+            Ok(grant) if grant.is_allowed() && now_ms >= sent_ms + places.lease_ms && places.test_clock().is_none() => {
+                drop(places.roll_back(key, Some(grant)));
+                if !mem::replace(&mut self.has_discarded_grant, true) {
+                    return self.attempt(now_ms, waker);
+                }
+                Err(denied(Kind::Denied, plain(DecidedBy::Nobody)))
+            }
+            Ok(grant) if grant.is_allowed() => {
+                self.room = grant.remaining;
+                places.admit(key, None, grant, Some(grant), sent_ms)
+            }
             Ok(denial) if denial.blocked || denial.kind == Kind::ExceedsLimit => Err(denial),
             Ok(denial) => Err(denied(denial.kind, denial)),
             Err(Failure::Busy(_)) if left_ms > Some(0) => Err(denied(Kind::Denied, plain(DecidedBy::Nobody))),
@@ -139,6 +160,14 @@ impl Acquire {
                 OnFailure::Local => places.admit(key, turn, plain(DecidedBy::Local), None, now_ms),
             },
         })
+    }
+
+    /// Leaves the queue during a check, if the store has room for the next waiter too. Otherwise a queue would grant one
+    /// place per round trip, and never drain while calls arrive faster than that.
+    fn let_next_check(&mut self) {
+        if self.room > 1 && mem::take(&mut self.is_queued) {
+            self.places.ledger.leave(self.key.as_key(), self.turn, self.room - 1);
+        }
     }
 
     fn pause(&mut self) {
@@ -161,11 +190,11 @@ impl Work<AcquireResult> for Acquire {
             return Ok(Err(WaitError::Closed.into()));
         }
         // The waker is registered before anything is read, so that no release, close or clock step is missed.
-        let max_waiters = places.wide.settings().max_waiters;
-        if self.is_queued
-            && let Err(error) = places.ledger.join(self.key.as_key(), self.turn, waker, max_waiters)
-        {
-            return Ok(Err(error.into()));
+        if self.is_queued {
+            match places.ledger.join(self.key.as_key(), self.turn, waker, self.max_waiters) {
+                Ok(room) => (self.room, self.max_waiters) = (self.room.max(room), u32::MAX),
+                Err(error) => return Ok(Err(error.into())),
+            }
         }
         if self.ends_ms.is_some() && places.wide.is_closed() {
             return Ok(Err(WaitError::Closed.into()));
@@ -175,7 +204,7 @@ impl Work<AcquireResult> for Acquire {
         // In a shared store a release does not cut the pause short, or this process would win every place back.
         let is_due = places.is_in_memory || left_ms == 0 || places.wide.steady_ms() >= self.next_poll_ms;
         if self.check.is_some() || (is_first && is_due) {
-            match self.attempt(now_ms, waker)? {
+            match self.attempt(now_ms, waker).inspect_err(|_| self.let_next_check())? {
                 Err(denial) if self.ends_ms.is_some() && denial.kind != Kind::ExceedsLimit => self.denial = denial,
                 acquired => return Ok(Ok(self.finish(acquired))),
             }
@@ -198,7 +227,7 @@ impl Drop for Acquire {
         if self.places.is_inherited() {
             mem::forget((self.check.take(), Arc::clone(&self.places)));
         } else if self.is_queued {
-            self.places.ledger.leave(self.key.as_key(), self.turn);
+            self.places.ledger.leave(self.key.as_key(), self.turn, self.room);
         }
     }
 }

@@ -41,7 +41,13 @@ struct Totals {
 struct Row {
     key: OwnedKey,
     held: u32,
-    waiters: BTreeMap<Turn, Waker>,
+    waiters: BTreeMap<Turn, Waiter>,
+}
+
+struct Waiter {
+    waker: Waker,
+    /// The free places that the waiter before it has left, since its last poll.
+    room: u32,
 }
 
 impl Row {
@@ -52,7 +58,7 @@ impl Row {
     /// Returns the first waiter of each limit.
     fn first_waiters(&self) -> Vec<Waker> {
         successors(self.waiters.first_key_value(), |((limit, _), _)| self.waiters.range((limit + 1, 0)..).next())
-            .map(|(_, waker)| waker.clone())
+            .map(|(_, waiter)| waiter.waker.clone())
             .collect()
     }
 }
@@ -128,35 +134,36 @@ impl Ledger {
         self.with(key, |row, _| !row.has_waiter_before(turn))
     }
 
-    /// Adds a waiter, or replaces its waker. The old one is returned, because dropping it may run any code.
-    pub(super) fn join(
-        &self,
-        key: KeyRef<'_>,
-        turn: Turn,
-        waker: &Waker,
-        max_waiters: u32,
-    ) -> Result<Option<Waker>, WaitError> {
-        self.with(key, |row, totals| {
+    /// Adds a waiter, or replaces its waker. Returns the room that it was left.
+    pub(super) fn join(&self, key: KeyRef<'_>, turn: Turn, waker: &Waker, max_waiters: u32) -> Result<u32, WaitError> {
+        // Dropping a waker may run any code, so that happens without the lock.
+        let replaced = self.with(key, |row, totals| {
             let is_new = !row.waiters.contains_key(&turn);
             if is_new && totals.waiters >= max_waiters {
                 return Err(WaitError::TooManyWaiters { max_waiters });
             }
             totals.waiters += u32::from(is_new);
-            Ok(row.waiters.insert(turn, waker.clone()))
-        })
+            Ok(row.waiters.insert(turn, Waiter { waker: waker.clone(), room: 0 }))
+        })?;
+        Ok(replaced.map_or(0, |waiter| waiter.room))
     }
 
-    pub(super) fn leave(&self, key: KeyRef<'_>, turn: Turn) {
+    /// Removes a waiter, and tells the next one of its limit that the store has `room` free places.
+    pub(super) fn leave(&self, key: KeyRef<'_>, turn: Turn, room: u32) {
         let (_own, next) = self.with(key, |row, totals| {
             let own = row.waiters.remove(&turn);
             totals.waiters -= u32::from(own.is_some());
+            if let Some((_, next)) = row.waiters.range_mut(turn..(turn.0 + 1, 0)).next() {
+                next.room = next.room.max(room);
+            }
             (own, row.first_waiters())
         });
         next.into_iter().for_each(Waker::wake);
     }
 
     pub(super) fn wake_all(&self) {
-        let all: Vec<_> = self.state.lock().rows.iter().flat_map(|row| row.waiters.values().cloned()).collect();
+        let all: Vec<_> =
+            self.state.lock().rows.iter().flat_map(|row| row.waiters.values()).map(|it| it.waker.clone()).collect();
         all.into_iter().for_each(Waker::wake);
     }
 

@@ -5,7 +5,9 @@ mod world;
 
 use crate::variable;
 use std::panic::catch_unwind;
-use world::{LEASE_MS, PROCESS_ID, World};
+use std::time::Duration;
+use store::Driven;
+use world::{KEY, LEASE_MS, PROCESS_ID, World};
 
 fn simulate(seed: u64) {
     let is_in_memory = seed.is_multiple_of(5);
@@ -75,6 +77,49 @@ fn only_the_first_waiter_polls_and_its_pause_grows() {
 }
 
 #[test]
+fn a_queue_drains_although_calls_arrive_faster_than_round_trips() {
+    let mut world = World::new(0, 1, false);
+    (0..51).for_each(|_| world.acquire(0, 50, 60_000, 50));
+    for _ in 0..100 {
+        world.tick();
+        (0..2).for_each(|_| world.acquire(0, 50, 60_000, 50));
+    }
+    // It would be denied if any call still waited.
+    world.acquire(0, 50, 0, 50);
+    world.run_for(20);
+    assert_eq!(world.processes[0].granted, 252);
+}
+
+#[test]
+fn a_long_queue_sends_checks_only_for_free_places() {
+    let mut world = World::new(0, 1, false);
+    (0..11).for_each(|_| world.acquire(0, 10, 60_000, 100));
+    world.run_for(20);
+    (0..200).for_each(|_| world.acquire(0, 10, 60_000, 60_000));
+    world.run_for(400);
+    assert!(world.used() == 10 && sent(&world) < 60, "{}", sent(&world));
+}
+
+#[test]
+fn a_grant_that_expired_before_it_was_read_is_no_lease() {
+    for is_taken in [false, true] {
+        let mut world = World::new(0, 2, false);
+        // The invariants do not know this call's grants.
+        world.orphans_until_ms = u64::MAX;
+        let mut call = Driven::new(world.processes[0].places.acquire(KEY, Some(Duration::ZERO)));
+        world.run_for(LEASE_MS + 10);
+        if is_taken {
+            world.acquire(1, 1, 0, 60_000);
+            world.run_for(20);
+        }
+        assert!(call.run(0).is_none());
+        world.run_for(20);
+        let acquired = call.run(0).unwrap().unwrap();
+        assert_eq!((acquired.is_err(), world.used()), (is_taken, 1));
+    }
+}
+
+#[test]
 fn processes_take_turns() {
     let mut world = World::new(0, 4, false);
     (0..400).for_each(|call| world.acquire(call % 4, 1, 60_000, 50));
@@ -95,6 +140,20 @@ fn a_worker_in_a_loop_lets_another_process_in() {
         world.acquire(0, 1, 60_000, 60_000);
     }
     assert_eq!(world.processes[1].granted, 1);
+}
+
+#[test]
+fn short_jobs_in_a_loop_leave_the_place_free_at_times() {
+    let world = World::new(0, 1, false);
+    let process = &world.processes[0];
+    let run_job = |_: &u32| {
+        let mut call = Driven::new(process.places.acquire(KEY, None));
+        process.link.lock().unwrap().requests.drain(..).for_each(|execute| execute(0)());
+        let lease = call.run(0);
+        world.clock.advance(2).unwrap();
+        lease.is_some()
+    };
+    assert_eq!((0..100).take_while(run_job).count(), 5);
 }
 
 #[test]

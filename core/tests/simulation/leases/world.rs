@@ -52,10 +52,10 @@ pub(super) struct World {
     is_in_memory: bool,
     on_failure: OnFailure,
     store: Arc<Limiter>,
-    clock: ManualClock,
+    pub(super) clock: ManualClock,
     store_ms: u64,
     /// Until then the store may count grants that a fault has orphaned.
-    orphans_until_ms: u64,
+    pub(super) orphans_until_ms: u64,
 }
 
 impl World {
