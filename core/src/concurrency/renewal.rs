@@ -161,7 +161,9 @@ impl Renewal {
     fn start(claim: Arc<Claim>, sent_ms: u64) -> Option<Renewal> {
         let is_valid = claim.is_valid();
         Some(claim.state.lock()).filter(|state| is_valid && state.schedule.is_some())?.is_renewing = true;
-        let check = claim.places.wide.check_in_store(claim.key.as_key(), true, None);
+        // If it ended at the deadline, a slow store would renew nothing.
+        let left_ms = next_renewal_ms(claim.places.lease_ms, true).max(claim.places.wide.settings().deadline_ms);
+        let check = claim.places.wide.check_in_store(claim.key.as_key(), true, Some(left_ms));
         Some(Renewal { claim, sent_ms, check, rollback: None })
     }
 

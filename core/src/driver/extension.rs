@@ -7,6 +7,7 @@ use super::error::Failure;
 use super::fallback::choose;
 use super::mode::Mode;
 use super::query::Query;
+use super::request::LATE_MS;
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
 use super::warnings::Topic;
@@ -39,10 +40,12 @@ impl Supervisor {
 
     /// Starts a check or a peek of one permit without deny cache, fallback and stats. A late grant is rolled back.
     ///
-    /// `left_ms` is what remains of the caller's timeout, if it has one.
+    /// `left_ms` is what remains of the caller's timeout, if it has one. Such a call outlasts the deadline while the store
+    /// is only busy.
     pub(crate) fn check_in_store(self: &Arc<Self>, key: KeyRef<'_>, take: bool, left_ms: Option<u64>) -> StoreCheck {
         let deadline_ms = self.settings.deadline_ms;
-        let timeout_ms = Mode::of_try(left_ms).timeout_ms(deadline_ms).min(deadline_ms);
+        // The request can be sent until this timeout, and a late grant must still find its background task.
+        let timeout_ms = Mode::of_try(left_ms).timeout_ms(deadline_ms).min(deadline_ms.max(LATE_MS / 2));
         self.request(Operation::Decide { key, cost: 1, take }, None, Mode::Strict { timeout_ms, fails_fast: true })
             .map(|outcome| outcome.failure.map_or_else(|| Ok(outcome.reply.decision()), Err))
     }

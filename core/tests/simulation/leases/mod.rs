@@ -120,6 +120,18 @@ fn a_grant_that_expired_before_it_was_read_is_no_lease() {
 }
 
 #[test]
+fn a_slow_store_grants_to_a_waiter_and_renews_its_lease() {
+    let mut world = World::new(0, 1, false);
+    world.slow_down(0);
+    // The first late reply shows that the store is slow, and not dead.
+    world.acquire(0, 1, 0, 0);
+    world.run_for(1_000);
+    world.acquire(0, 1, 60_000, 60_000);
+    world.run_for(3 * LEASE_MS);
+    assert!(matches!(&world.processes[0].holders[..], [(lease, _)] if !lease.decision().degraded));
+}
+
+#[test]
 fn processes_take_turns() {
     let mut world = World::new(0, 4, false);
     (0..400).for_each(|call| world.acquire(call % 4, 1, 60_000, 50));

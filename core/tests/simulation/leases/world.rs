@@ -6,7 +6,6 @@ use ratelimit_core::concurrency::{Acquired, Lease, Places, wide_policy};
 use ratelimit_core::driver::{Backend, Call, CallError, Limit, OnFailure, Settings, Supervisor};
 use ratelimit_core::{Config, DecidedBy, KeyRef, Limiter, ManualClock};
 use std::cell::Cell;
-use std::mem::take;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -38,7 +37,9 @@ pub(super) struct Process {
     pub(super) background: Vec<Driven<()>>,
     pub(super) granted: u32,
     waiters: Vec<Waiter>,
-    replies: Vec<Delivery>,
+    /// Each reply with the time of its arrival.
+    replies: Vec<(Delivery, u64)>,
+    latency_ms: u64,
     stall_ends_ms: u64,
     outage_ends_ms: u64,
     /// When a fault may have let its leases expire.
@@ -97,6 +98,7 @@ impl World {
             granted: 0,
             waiters,
             replies,
+            latency_ms: 0,
             stall_ends_ms: 0,
             outage_ends_ms: 0,
             in_doubt: 0..0,
@@ -159,6 +161,12 @@ impl World {
         self.orphans_until_ms = self.orphans_until_ms.max(orphans_ms + LEASE_MS);
     }
 
+    /// Makes every reply to a process miss its deadline.
+    pub(super) fn slow_down(&mut self, index: usize) {
+        let process = &mut self.processes[index];
+        (process.latency_ms, process.in_doubt) = (DEADLINE_MS * 3 / 2, u64::MAX..u64::MAX);
+    }
+
     pub(super) fn used(&self) -> usize {
         if self.is_in_memory {
             return self.processes[0].places.in_flight(KEY).wait() as usize;
@@ -219,11 +227,13 @@ impl World {
 
     fn run_process(&mut self, index: usize) {
         let (process, now_ms) = (&mut self.processes[index], self.clock.now_ms());
-        take(&mut process.replies).into_iter().for_each(|deliver| deliver());
+        process.replies.extract_if(.., |(_, at_ms)| *at_ms <= now_ms).for_each(|(deliver, _)| deliver());
         let mut link = process.link.lock().unwrap();
         link.outage = link.outage.filter(|_| now_ms < process.outage_ends_ms);
         if link.outage != Some(Outage::Timeouts) {
-            process.replies.extend(link.requests.drain(..).map(|execute| execute(self.store_ms)));
+            process
+                .replies
+                .extend(link.requests.drain(..).map(|execute| (execute(self.store_ms), now_ms + process.latency_ms)));
         }
         process.background.extend(link.spawned.drain(..).map(|task| Driven::new(Call::of_task(task))));
         drop(link);
