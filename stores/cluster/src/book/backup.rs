@@ -49,10 +49,6 @@ impl Backup {
     }
 }
 
-pub(super) fn has_debt(backup: Option<&Arc<Backup>>) -> bool {
-    backup.is_some_and(|backup| !backup.debts.is_empty())
-}
-
 impl Share {
     pub(crate) fn backup(&self) -> Option<&Arc<Backup>> {
         if let Some(State::Backup(backup)) = self.states.last() { Some(backup) } else { None }
@@ -141,7 +137,7 @@ impl Books {
         for keeper in &outdated {
             row.share(*keeper, &table.policies).set_backup(backup.clone());
         }
-        table.had_debt |= has_debt(backup.as_ref());
+        table.rows.note_backup(key, backup.as_ref());
         table.owners.extend(&outdated);
         Some((backup, outdated))
     }
@@ -149,7 +145,7 @@ impl Books {
     /// Stores the backup that the leader sent, with what the leader has restored of the keeper's own buckets.
     pub(crate) fn keep_backup(&mut self, keeper: NodeId, limit: &Limit, key: StoredKey, backup: Option<Arc<Backup>>) {
         if let Ok(table) = self.table(limit) {
-            table.had_debt |= has_debt(backup.as_ref());
+            table.rows.note_backup(&key, backup.as_ref());
             table.edit(keeper, key, |share, rules| {
                 if let Some((_, own)) = backup.iter().flat_map(|backup| &backup.debts).find(|(id, _)| *id == keeper) {
                     share.set_buckets(rules, own);
@@ -172,8 +168,8 @@ impl Books {
 
     /// Counts the debt that only backups have.
     pub(crate) fn restore_all(&mut self, is_missing: impl Fn(NodeId) -> bool) {
-        for table in self.tables.values_mut().filter(|table| table.had_debt) {
-            table.owners.extend(table.rows.values_mut().flat_map(|row| row.restore(&table.policies, &is_missing)));
+        for table in self.tables.values_mut() {
+            table.rows.for_each_debtor(|row| table.owners.extend(row.restore(&table.policies, &is_missing)));
         }
     }
 

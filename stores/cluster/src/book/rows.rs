@@ -1,9 +1,12 @@
 //! A map from keys to rows that grows in small steps. Rehashing millions of keys at once would look like a pause.
 
+use super::backup::Backup;
 use super::row::Row;
 use crate::call::StoredKey;
 use hashbrown::HashTable;
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
 
 /// An insertion copies at most one chunk, and rehashes at most one shard.
 const CHUNK_ROWS: usize = 1 << 12;
@@ -24,6 +27,8 @@ pub(super) struct Rows {
     /// The position of each key.
     shards: Vec<HashTable<usize>>,
     hasher: RandomState,
+    /// The positions of the rows that have had a backup with debt.
+    debtors: BTreeSet<usize>,
 }
 
 /// Uses the middle of the hash, because `HashTable` uses both ends.
@@ -37,7 +42,8 @@ fn entry(chunks: &[Vec<Entry>], at: usize) -> &Entry {
 
 impl Rows {
     pub(super) fn new() -> Rows {
-        Rows { chunks: Vec::new(), shards: vec![HashTable::new(); SHARDS], hasher: RandomState::new() }
+        let shards = vec![HashTable::new(); SHARDS];
+        Rows { chunks: Vec::new(), shards, hasher: RandomState::new(), debtors: BTreeSet::new() }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -92,6 +98,10 @@ impl Rows {
         let mut removed = self.chunks.last_mut()?.pop()?;
         self.chunks.pop_if(|chunk| chunk.is_empty());
         let last = self.len();
+        self.debtors.remove(&at);
+        if self.debtors.remove(&last) {
+            self.debtors.insert(at);
+        }
         if at < last {
             *self.shards[shard(removed.hash)].find_mut(removed.hash, |found| *found == last)? = at;
             std::mem::swap(&mut removed, &mut self.chunks[at / CHUNK_ROWS][at % CHUNK_ROWS]);
@@ -111,17 +121,44 @@ impl Rows {
         self.chunks.iter().flatten().map(|entry| (&entry.key, &entry.row))
     }
 
-    pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut Row> {
-        self.chunks.iter_mut().flatten().map(|entry| &mut entry.row)
+    /// Must be called for each backup that a key's row gets.
+    pub(super) fn note_backup(&mut self, key: &StoredKey, backup: Option<&Arc<Backup>>) {
+        if backup.is_some_and(|backup| !backup.debts.is_empty()) {
+            self.get_or_insert(key.clone());
+            self.debtors.extend(self.position(key));
+        }
+    }
+
+    /// Visits the rows whose backups may hold debt. Visiting all rows would pause each new leader of a large table.
+    pub(super) fn for_each_debtor(&mut self, mut visit: impl FnMut(&mut Row)) {
+        self.debtors.iter().for_each(|at| visit(&mut self.chunks[at / CHUNK_ROWS][at % CHUNK_ROWS].row));
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{CHUNK_ROWS, Rows, SHARDS, StoredKey};
+    use super::{Arc, Backup, CHUNK_ROWS, Rows, SHARDS, StoredKey};
+    use crate::book::Buckets;
+    use crate::node::NodeId;
     use crate::random::Random;
     use indexmap::IndexSet;
     use ratelimit_core::AsKey;
+
+    #[test]
+    fn only_debtors_are_visited_even_after_rows_have_moved() {
+        let debts = vec![(NodeId { started_ms: 1, random: 1 }, Buckets { clock_ms: 0, taken: Vec::new() })];
+        let (mut rows, backup) = (Rows::new(), Arc::new(Backup { blocked_until_ms: None, debts }));
+        for (name, has_debt) in [("a", true), ("b", false), ("c", true), ("d", false)] {
+            let key = StoredKey::new(name.as_key());
+            rows.get_or_insert(key.clone());
+            rows.note_backup(&key, has_debt.then_some(&backup));
+        }
+        rows.remove_at(0);
+        rows.remove_at(1);
+        let mut visited = Vec::new();
+        rows.for_each_debtor(|row| visited.push(std::ptr::from_ref(row)));
+        assert_eq!(visited, [std::ptr::from_ref(rows.get(&StoredKey::new("c".as_key())).unwrap())]);
+    }
 
     #[test]
     fn rows_keep_the_order_of_an_index_set_in_small_allocations() {

@@ -1,6 +1,5 @@
 //! The keys of one limiter, capped at `max_identities`.
 
-use super::backup::has_debt;
 use super::row::{Policies, Request, Row};
 use super::rows::Rows;
 use super::rule::Rule;
@@ -20,8 +19,6 @@ pub(crate) struct Table {
     pub(super) policies: Policies,
     max_identities: u64,
     pub(super) rows: Rows,
-    /// Whether any backup may have held debt. If not, a new leader need not visit every row.
-    pub(super) had_debt: bool,
     /// The processes that had a share of a row when the last sweep visited it, or since then.
     pub(super) owners: BTreeSet<NodeId>,
     /// See `Books::is_partial`.
@@ -43,7 +40,6 @@ impl Table {
             policies: Policies { records, rules },
             max_identities,
             rows: Rows::new(),
-            had_debt: false,
             owners: BTreeSet::new(),
             is_partial: false,
             sweeps: Sweeps::default(),
@@ -160,8 +156,8 @@ impl Table {
     pub(crate) fn load(&mut self, owner: NodeId, shares: &[(StoredKey, Share)]) {
         self.owners.insert(owner);
         for (key, share) in shares.iter().filter(|(_, share)| share.fits(&self.policies.rules)) {
+            self.rows.note_backup(key, share.backup());
             let row = self.rows.get_or_insert(key.clone());
-            self.had_debt |= has_debt(share.backup());
             *row.share(owner, &self.policies) = share.clone();
             row.forget_sum();
             // Otherwise the next sweep would add up all rows in one step.
