@@ -30,10 +30,10 @@ impl Node {
         for (follower, session) in self.peers.followers() {
             self.send(follower, session, Body::End);
         }
-        // A follower that stays brings its own book to the next leader.
-        let keeps = |peer: &Peer| self.is_leaving || (self.handover.is_some() && (!peer.has_joined || peer.is_leaving));
-        let kept = self.peers.start_session(keeps);
-        self.books.retain(|owner| self.is_leaving || owner == self.id || kept.contains(&owner))
+        // The followers' books are kept too: any of them may have crashed during the pause.
+        let keep_books = self.is_leaving || self.handover.is_some();
+        self.peers.start_session(keep_books);
+        self.books.retain(|owner| keep_books || owner == self.id)
     }
 
     pub(super) fn follow(&mut self, leader: NodeId, session: Session) {

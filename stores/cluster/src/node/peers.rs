@@ -2,7 +2,7 @@
 
 use super::message::{NodeId, Session};
 use super::slices::Transfer;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 
 /// How long decisions are marked as degraded after a process was lost.
 const DEGRADED_MS: u64 = 600_000;
@@ -153,18 +153,14 @@ impl Peers {
         self.iter().filter(|(_, peer)| peer.has_joined).map(|(id, peer)| (id, peer.session)).collect()
     }
 
-    /// Starts a new session, in which no peer has joined yet. Returns the peers whose books are kept.
-    pub(super) fn start_session(&mut self, keeps_book: impl Fn(&Peer) -> bool) -> BTreeSet<NodeId> {
-        let mut kept = BTreeSet::new();
-        for (id, peer) in &mut self.0 {
-            if keeps_book(peer) {
-                kept.insert(*id);
-            } else {
+    /// Starts a new session, in which no peer has joined yet. Without `keep_books`, the books are dropped too.
+    pub(super) fn start_session(&mut self, keep_books: bool) {
+        for peer in self.0.values_mut() {
+            (peer.has_joined, peer.transfer) = (false, None);
+            if !keep_books {
                 peer.set_complete(0);
             }
-            (peer.has_joined, peer.transfer) = (false, None);
         }
-        kept
     }
 
     /// Forgets lost processes that have no book and no longer count.

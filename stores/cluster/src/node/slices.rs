@@ -110,9 +110,15 @@ impl Node {
         self.send(to, session, Body::Slice { books, next });
     }
 
-    /// Completes a partial book from an older copy, because its owner may crash before its last slice.
-    pub(super) fn use_older_copy(&mut self, owner: NodeId, book: &Book) {
-        if owner != self.id && self.peers.get(owner).is_partial {
+    /// Returns whether a copy of a book replaces the stored one, and no newer copy is arriving from another process.
+    pub(super) fn is_newest(&mut self, owner: NodeId, session: Session) -> bool {
+        let is_later = |(id, other): &(NodeId, Session)| *id == owner && *other > session;
+        self.is_newer(owner, session) && !self.peers.transfers().any(|(.., it)| it.sessions.iter().any(is_later))
+    }
+
+    /// Completes a partial book from an older copy, because its sender may crash before its last slice.
+    pub(super) fn use_older_copy(&mut self, owner: NodeId, session: Session, book: &Book) {
+        if owner != self.id && (self.peers.get(owner).is_partial || self.is_newer(owner, session)) {
             self.books.fill_gaps(owner, book);
         }
     }
@@ -130,10 +136,10 @@ impl Node {
             self.books.retain_shares(limit, Some(key), |owner| owner != from);
         }
         for (id, session, book) in books {
-            if *id == from || self.is_newer(*id, *session) {
+            if *id == from || self.is_newest(*id, *session) {
                 self.books.load(*id, book);
             } else {
-                self.use_older_copy(*id, book);
+                self.use_older_copy(*id, *session, book);
             }
         }
         self.use_backups_of(books);

@@ -235,17 +235,22 @@ impl Node {
     /// Stores the book of a process, and those that it brings. Of each process the newest session counts.
     fn store_books(&mut self, from: NodeId, session: Session, greeting: &Greeting) {
         for (id, session, book) in &greeting.others {
-            if *id != from && self.is_newer(*id, *session) {
+            if *id != from && self.is_newest(*id, *session) {
                 self.books.replace(*id, book);
                 self.peers.get(*id).set_complete(*session);
             } else {
-                self.use_older_copy(*id, book);
+                self.use_older_copy(*id, *session, book);
             }
         }
         let peer = self.peers.get(from);
         if session > peer.session || (peer.is_partial && !peer.has_joined) {
             peer.set_complete(session);
-            self.books.replace(from, &greeting.book);
+            if self.handover.is_some() && self.books.exceed(self.slice_bytes) {
+                // Overwrite the kept copy as slices do. Visiting every row could be the next pause, and so on for ever.
+                self.books.load(from, &greeting.book);
+            } else {
+                self.books.replace(from, &greeting.book);
+            }
             self.use_backups();
             self.compare_clocks(&greeting.book);
         }

@@ -1,7 +1,7 @@
 //! The counters of members that have exited, in partitions and beside older releases.
 
 use super::group::{Group, id};
-use super::quotas::{connect, cut_off, groups};
+use super::quotas::{connect, crash, cut_off, groups};
 use super::rules::{key, later, limit, take};
 use crate::call::Operation;
 use crate::node::resets::MAX_RESETS;
@@ -34,6 +34,27 @@ fn a_leader_that_yields_hands_over_what_the_other_side_has_not_reset() {
         connect(&mut group, 0);
         assert_eq!(used(&mut group), [1, 0]);
         assert_eq!(group.nodes[1].books.len(), 0, "it drops the books once they are confirmed");
+    }
+}
+
+#[test]
+fn a_paused_leader_keeps_the_book_of_a_follower_that_crashes_meanwhile() {
+    for (is_replaced, expected) in [(false, [2, 2]), (true, [2, 0])] {
+        for mut group in groups() {
+            for (process, name) in [(1, "ada"), (1, "bob"), (2, "ada"), (2, "bob")] {
+                let _ = take(&mut group, process, &limit(QUOTA), name);
+            }
+            group.nodes[1].slice_bytes = usize::MAX;
+            if is_replaced {
+                group.apart.push(0);
+                [0, 2].into_iter().for_each(|other| group.step(1, Input::Down(id(other))));
+                reset(&mut group, 1, "bob");
+            }
+            group.nodes[0].now.mono_ms -= 500;
+            crash(&mut group, 2);
+            connect(&mut group, 0);
+            assert_eq!(used(&mut group), expected);
+        }
     }
 }
 

@@ -80,6 +80,9 @@ impl Scenario {
     fn pause_leader(&mut self) {
         let leader = self.network.alive().into_iter().find(|at| self.network.is_needed(*at)).unwrap();
         self.network.pause(leader);
+        if let Some(follower) = self.any_member().filter(|_| self.network.random.one_in(4)) {
+            self.network.crash(follower);
+        }
         // The others may not notice, or be in the middle of an election.
         self.wait(500, 700);
         if self.any_member().is_some() && self.network.random.one_in(2) {
@@ -132,7 +135,8 @@ impl Scenario {
 
 fn simulate(seed: u64) {
     let mut network = Network::new(seed, LIMITS.map(limit).into());
-    (network.is_mixed, network.slice_bytes) = (false, if seed % 2 == 1 { 1 } else { usize::MAX });
+    // With 300 bytes, some books move whole and others in slices.
+    (network.is_mixed, network.slice_bytes) = (false, *network.random.pick(&[1, 300, usize::MAX]));
     for _ in 0..=network.random.below(4) {
         network.start();
     }
@@ -149,4 +153,10 @@ fn simulate(seed: u64) {
 #[test]
 fn simulation_of_paused_leaders_loses_no_permit_and_revives_no_reset() {
     search(36, simulate);
+}
+
+/// The paused leader and its leaving successor both hand over the book of a member that followed each of them.
+#[test]
+fn an_older_copy_of_a_book_does_not_overwrite_a_newer_one_in_transfer() {
+    [33, 1567].into_iter().for_each(simulate);
 }
