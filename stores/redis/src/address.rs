@@ -151,7 +151,10 @@ impl Address {
         if address.kind == Kind::Cluster && address.joins_keys {
             return Err(invalid("has join_keys=true, but a cluster keeps its keys on several servers; leave it out"));
         }
-        let is_tls = scheme.starts_with("rediss") || options.flag("ssl")? || options.flag("tls")?;
+        // Released versions ignored `tls`, so a value that demands nothing must not be an error.
+        let is_optional =
+            options.is("tls", &["disable", "disabled", "null", "undefined", "allow", "prefer", "preferred"]);
+        let is_tls = scheme.starts_with("rediss") || options.flag("ssl")? || (!is_optional && options.flag("tls")?);
         Ok(Address { tls: is_tls.then(|| options.tls(fragment, &address.nodes)).transpose()?, ..address })
     }
 

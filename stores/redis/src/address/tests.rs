@@ -39,6 +39,7 @@ fn tls_is_checked_unless_the_address_says_no() {
     assert_eq!(insecure("redis://h?tls=true"), Some(false));
     assert_eq!(insecure("redis://h?tls"), Some(false));
     assert_eq!(insecure("redis://h?tls=false"), None);
+    assert_eq!(insecure("redis://h?tls=disabled"), None);
     assert_eq!(insecure("redis://h"), None);
     assert_eq!(insecure("rediss://h"), Some(false));
     assert_eq!(insecure("valkeys://h"), Some(false));
