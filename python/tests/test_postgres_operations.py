@@ -93,7 +93,8 @@ def test_a_switchover_behind_a_pooler_on_each_host_keeps_the_limit(tables):
         with running(standby_of=old) as new, old.pooler("server_login_retry = 0") as first, new.pooler() as second:
             url = first.replace("/postgres", f",127.0.0.1:{urlsplit(second).port}/postgres")
             stalled, demoted, fresh = (limiter(f"{url}?application_name={name}") for name in "abc")
-            stalled.ready(PATIENCE_S)
+            with occupied(new, second):
+                stalled.ready(PATIENCE_S)
             demoted.ready(PATIENCE_S)
             old.send_signal(signal.SIGSTOP)
             new.sql("SELECT pg_promote()")
@@ -105,6 +106,24 @@ def test_a_switchover_behind_a_pooler_on_each_host_keeps_the_limit(tables):
             for limits in stalled, demoted, fresh:
                 assert (counted(limits), limits.stats().failed) == (["store"] * 3, 0)
             assert doctor(url)["write"].startswith("ok")
+
+            # Both poolers still announce their server's old role.
+            with slow_logins(second, 0.3) as slow:
+                far = limiter(url.replace(f":{urlsplit(second).port}/", f":{urlsplit(slow).port}/"))
+                far.ready(PATIENCE_S)
+                assert counted(far) == ["store"] * 3
+            with occupied(new, second), occupied(new, second):
+                assert counted(fresh, "eve") == ["local"] * 3
+
+
+@contextmanager
+def occupied(server, pooler_url):
+    """Holds one connection of a pool."""
+    with subprocess.Popen([server.psql()[0], "-XqAt", pooler_url], stdin=-1, stdout=-1, text=True) as other:
+        print("BEGIN; SELECT 1;", file=other.stdin, flush=True)
+        assert other.stdout.readline() == "1\n"
+        yield
+        other.communicate("COMMIT;")
 
 
 @contextmanager
@@ -131,9 +150,7 @@ def test_a_full_pooler_with_a_slow_login_keeps_the_limit(postgres):
     with postgres.pooler("default_pool_size = 1") as url, slow_logins(url, 0.3) as slow:
         connected, fresh = limiter(slow), limiter(f"{slow}?application_name=fresh")
         connected.ready(PATIENCE_S)
-        with subprocess.Popen([postgres.psql()[0], "-XqAt", url], stdin=-1, stdout=-1, text=True) as other:
-            print("BEGIN; SELECT 1;", file=other.stdin, flush=True)
-            assert other.stdout.readline() == "1\n"
+        with occupied(postgres, url):
             for limits in connected, fresh:
                 assert (counted(limits), limits.stats().failed) == (["local"] * 3, 0)
         fresh.ready(PATIENCE_S)

@@ -3,7 +3,10 @@
 //! tokio-postgres does not open the socket: its name lookup can panic, and its socket could get descriptor 0, 1 or 2.
 
 use crate::cancel::{Route, cancel};
-use crate::errors::{code, convert, is_exhausted, read_only};
+use crate::errors::{code, convert, duplicate, is_exhausted, read_only, rejects_credentials};
+use crate::history::History;
+use crate::logins::Rejection;
+use crate::parameters::Reading;
 use crate::readings;
 use crate::sql::READ_ONLY_STATE;
 use crate::stream::{Negotiated, Stream};
@@ -12,12 +15,15 @@ use futures_util::future::{BoxFuture, Either, FutureExt, select};
 use ratelimit_shared::net::{connect_tcp, first_success, resolve, within};
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 use std::{io, mem};
+use tokio::time::timeout;
 use tokio_postgres::{Client, SimpleQueryMessage, SimpleQueryRow};
 
 const CANCEL_MS: u64 = 5_000;
+/// After this time, the query whether a server accepts writes counts as queued by a full pooler.
+const QUEUED: Duration = Duration::from_millis(400);
 
 pub(crate) struct Connection {
     client: Client,
@@ -33,52 +39,89 @@ pub(crate) struct Connection {
     is_in_flight: bool,
 }
 
-/// Opens connections to the servers of a URL.
-pub(crate) struct Connector<'a> {
+/// What shows that one of several servers accepts writes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Proof {
+    /// Its startup parameters, or else as with `QueryUnlessQueued`. A pooler repeats the old ones after a switchover.
+    Claim,
+    /// A query. A server that does not run it in time is accepted too, because each batch checks again.
+    QueryUnlessQueued,
+    Query,
+}
+
+/// Returns the first connection to any server, starting at the index `first`. Of several servers, it must be one that
+/// accepts writes. Overlapping attempts share `logins`, which starts at 0.
+pub(crate) async fn open(
+    url: &Url,
+    history: &History,
+    logins: &AtomicU32,
+    first: usize,
+    proof: Proof,
+) -> io::Result<Connection> {
+    let paused = &history.logins.paused();
+    let open = |url, reading| {
+        async move { Connector { url, reading, history, paused, logins }.to_any_server(first, proof).await }.boxed()
+    };
+    readings::connect(url, &history.reading, open).await
+}
+
+/// One attempt with one reading of a URL.
+struct Connector<'a> {
     url: &'a Url,
-    /// How many logins it has started.
-    pub(crate) logins: Arc<AtomicU32>,
+    reading: Reading,
+    history: &'a History,
+    /// As of the attempt's start, so that one rejection does not keep it from trying the other addresses.
+    paused: &'a [Rejection],
+    /// The logins started since the last rejection. An address can get several, with and without TLS.
+    logins: &'a AtomicU32,
 }
 
 impl Connector<'_> {
-    pub(crate) fn new(url: &Url) -> Connector<'_> {
-        Connector { url, logins: Arc::default() }
-    }
-
-    /// Returns the first connection to any server, starting at the index `first`. Of several servers, it must be one
-    /// that accepts writes.
-    ///
-    /// `trusts_claim` saves the query for that, which a full pooler would queue. But a pooler goes on calling its server
-    /// writable after a switchover.
-    pub(crate) async fn open(&self, first: usize, trusts_claim: bool) -> io::Result<Connection> {
-        let open = |url| {
-            let connector = Connector { url, logins: Arc::clone(&self.logins) };
-            async move { connector.to_any_server(first, trusts_claim).await }.boxed()
-        };
-        readings::connect(self.url, open).await
-    }
-
-    async fn to_any_server(&self, first: usize, trusts_claim: bool) -> io::Result<Connection> {
+    async fn to_any_server(&self, first: usize, proof: Proof) -> io::Result<Connection> {
         let servers = &self.url.servers;
         let attempt = async |offset: usize| {
             let server = (first + offset) % servers.len();
-            let mut connection = Connection { server, ..self.to_server(&servers[server]).await? };
-            if servers.len() > 1 && !(trusts_claim && connection.claims_writable) {
-                require_writable(&connection.row(&format!("SELECT {READ_ONLY_STATE}")).await?)?;
+            let mut connection = self.to_server(&servers[server]).await?;
+            if servers.len() > 1 && !(proof == Proof::Claim && connection.claims_writable) {
+                let wait = if proof == Proof::Query { Duration::MAX } else { QUEUED };
+                if let Ok(state) = timeout(wait, connection.row(&format!("SELECT {READ_ONLY_STATE}"))).await {
+                    require_writable(&state?)?;
+                } else {
+                    // Not every pooler can take a transaction that is pipelined behind another.
+                    drop(connection);
+                    connection = self.to_server(&servers[server]).await?;
+                }
             }
-            Ok(connection)
+            Ok(Connection { server, ..connection })
         };
         first_success((0..servers.len()).map(attempt).collect(), is_exhausted).await
+    }
+
+    /// Runs `connect`, or repeats the address's rejection during a pause. Each rejection counts, even if the attempt as
+    /// a whole ends otherwise.
+    async fn paced(&self, address: String, connect: BoxFuture<'_, io::Result<Connection>>) -> io::Result<Connection> {
+        if let Some(rejection) = self.paused.iter().find(|it| it.reading == self.reading && it.address == address) {
+            return Err(duplicate(&rejection.error));
+        }
+        connect.await.inspect_err(|error| {
+            if rejects_credentials(error) {
+                self.history.logins.rejected(self.reading, address, error, self.logins.swap(0, Ordering::Relaxed));
+            }
+        })
     }
 
     async fn to_server(&self, server: &Server) -> io::Result<Connection> {
         match server {
             Server::Tcp { host, address, port } => {
                 let ips = resolve(address.clone(), *port).await?.into_iter();
-                first_success(ips.map(|ip| self.over_tcp(host, ip)).collect(), is_exhausted).await
+                let attempts = ips.map(|ip| self.paced(server.to_string(), self.over_tcp(host, ip).boxed()));
+                first_success(attempts.collect(), is_exhausted).await
             }
             #[cfg(unix)]
-            Server::Unix(path) => self.log_in(Route::Unix(path.clone()), Stream::unix(path).await?).await,
+            Server::Unix(path) => {
+                let connect = async { self.log_in(Route::Unix(path.clone()), Stream::unix(path).await?).await };
+                self.paced(server.to_string(), connect.boxed()).await
+            }
             #[cfg(not(unix))]
             Server::Unix(_) => Err(io::Error::other("this system has no Unix sockets; write postgres://host/db")),
         }

@@ -5,6 +5,7 @@ use crate::tables::Tables;
 use ratelimit_shared::PerProcess;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU8;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// By the URL's hash, so that no password stays in memory.
@@ -13,6 +14,8 @@ static HISTORIES: Local<BTreeMap<[u8; 32], Arc<History>>> = Local(PerProcess::ne
 #[derive(Default)]
 pub(crate) struct History {
     pub(crate) logins: Logins,
+    /// Which reading of an ambiguous URL has connected, or 0.
+    pub(crate) reading: AtomicU8,
     pub(crate) tables: Tables,
 }
 

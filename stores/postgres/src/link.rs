@@ -1,7 +1,7 @@
 //! The channel from a store's limiters to its worker. The child of a fork gets its own.
 
 use crate::call::{Call, Rules};
-use crate::connection::{Connection, Connector};
+use crate::connection::{self, Connection, Proof};
 use crate::history::History;
 use crate::sql::RowKey;
 use crate::url::Url;
@@ -11,7 +11,7 @@ use ratelimit_core::driver::{Health, Query, Reply};
 use ratelimit_shared::catalog::Recorder;
 use ratelimit_shared::net::{lifetime_ms, within};
 use ratelimit_shared::{Answer, OpenError, PerProcess, StoreError, Times, deferred, now_ms};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{fmt, io};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -41,8 +41,7 @@ impl Link {
 
     /// Opens a connection beside the worker's.
     pub(crate) async fn connect(&self, timeout_ms: u64) -> io::Result<Connection> {
-        let connector = Connector::new(&self.url);
-        within(timeout_ms, self.history.logins.paced(&connector.logins, connector.open(0, false))).await
+        within(timeout_ms, connection::open(&self.url, &self.history, &AtomicU32::new(0), 0, Proof::Query)).await
     }
 
     /// Queues a call. The worker starts with the first one, and again if its runtime was shut down.

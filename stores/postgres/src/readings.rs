@@ -4,6 +4,7 @@
 //! cannot move a process to other counters.
 
 use crate::errors::{code, is_exhausted};
+use crate::parameters::Reading::{self, Alternative, Literal};
 use crate::url::Url;
 use ratelimit_shared::net::within;
 use std::io;
@@ -11,40 +12,32 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 /// How long a silent port delays the other: half the timeout of a login.
 const FIRST_PORT_MS: u64 = 5_000;
-const UNDECIDED: u8 = 0;
 const LITERAL: u8 = 1;
 const ALTERNATIVE: u8 = 2;
 
-pub(crate) struct Alternative {
-    url: Url,
-    chosen: AtomicU8,
-}
-
-impl Alternative {
-    pub(crate) fn new(url: Url) -> Box<Alternative> {
-        Box::new(Alternative { url, chosen: AtomicU8::new(UNDECIDED) })
-    }
-}
-
 /// Calls `open` with the reading that is known to work, or else with each in turn.
-pub(crate) async fn connect<'a, T, F>(url: &'a Url, open: impl Fn(&'a Url) -> F) -> io::Result<T>
+pub(crate) async fn connect<'a, T, F>(
+    url: &'a Url,
+    chosen: &AtomicU8,
+    open: impl Fn(&'a Url, Reading) -> F,
+) -> io::Result<T>
 where
     F: Future<Output = io::Result<T>>,
 {
-    let Some(Alternative { url: other, chosen }) = url.alternative.as_deref() else { return open(url).await };
+    let Some(other) = url.alternative.as_deref() else { return open(url, Literal).await };
     let has_other_port = other.servers != url.servers;
     let first = match chosen.load(Ordering::Relaxed) {
-        LITERAL => return open(url).await,
-        ALTERNATIVE => return open(other).await,
-        _ if has_other_port => within(FIRST_PORT_MS, open(url)).await,
-        _ => open(url).await,
+        LITERAL => return open(url, Literal).await,
+        ALTERNATIVE => return open(other, Alternative).await,
+        _ if has_other_port => within(FIRST_PORT_MS, open(url, Literal)).await,
+        _ => open(url, Literal).await,
     };
     let has_replied = |error: &io::Error| !code(error).is_empty();
     // A server that is full or starting is the right one, only not ready.
     let is_unready = |error: &io::Error| is_exhausted(&error.to_string()) || code(error).starts_with("57");
     match first {
         Err(error) if !is_unready(&error) && (has_other_port || has_replied(&error)) => {
-            let second = open(other).await.inspect(|_| chosen.store(ALTERNATIVE, Ordering::Relaxed));
+            let second = open(other, Alternative).await.inspect(|_| chosen.store(ALTERNATIVE, Ordering::Relaxed));
             second.map_err(|second| if has_replied(&error) && !is_unready(&second) { error } else { second })
         }
         first => first.inspect(|_| chosen.store(LITERAL, Ordering::Relaxed)),

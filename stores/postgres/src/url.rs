@@ -3,7 +3,6 @@
 use crate::auth::RequiredAuth;
 use crate::parameters::{Parameters, Reading, invalid};
 use crate::protections;
-use crate::readings::Alternative;
 use crate::tls::Security;
 use ratelimit_shared::OpenError;
 use std::fmt;
@@ -33,7 +32,7 @@ pub(crate) struct Url {
     pub(crate) security: Security,
     pub(crate) synchronous_commit: &'static str,
     pub(crate) auth: RequiredAuth,
-    pub(crate) alternative: Option<Box<Alternative>>,
+    pub(crate) alternative: Option<Box<Url>>,
     /// The warnings about settings that may not have the intended effect.
     pub(crate) warnings: Vec<String>,
 }
@@ -49,7 +48,7 @@ impl Url {
             url.warnings.push(format!("{url} has another port in its query, which is tried second; write only one"));
         }
         url.warnings.iter().for_each(|warning| log::warn!(target: "ratelimit", "{warning}"));
-        Ok(Url { alternative: other.map(Alternative::new), ..url })
+        Ok(Url { alternative: other.map(Box::new), ..url })
     }
 
     fn new(parameters: &Parameters) -> Result<Url, OpenError> {

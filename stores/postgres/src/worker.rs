@@ -2,7 +2,7 @@
 
 use crate::batch::Batch;
 use crate::call::{Call, fail};
-use crate::connection::{Connection, Connector};
+use crate::connection::{self, Connection, Proof};
 use crate::errors::{classify, is_lasting, needs_reconnect};
 use crate::history::History;
 use crate::url::Url;
@@ -13,6 +13,7 @@ use ratelimit_shared::{StoreError, now_ms};
 use std::collections::VecDeque;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 use std::{io, iter, mem};
 use tokio::sync::Notify;
@@ -62,6 +63,8 @@ pub(crate) struct Worker {
     login_ms: u64,
     /// The index of the server at which a login starts. A pooler accepts logins even if its server is down or a standby.
     first_server: usize,
+    /// A server that has failed a batch must not win the next login with its claim, only because it is nearer.
+    proof: Proof,
     /// How many servers have failed a batch since calls last got a reply.
     failed_servers: usize,
     backoff: Backoff,
@@ -81,6 +84,7 @@ impl Worker {
             batch_ms: 0,
             login_ms: 0,
             first_server: 0,
+            proof: Proof::Claim,
             failed_servers: 0,
             backoff: Backoff::default(),
             cleanup_at: Instant::now(),
@@ -98,7 +102,7 @@ impl Worker {
                 }
             } else {
                 self.context.health.asked(now_ms());
-                let login = log_in(&self.context, self.first_server, deadline_ms).await;
+                let login = log_in(&self.context, self.first_server, self.proof, deadline_ms).await;
                 self.connected(login);
             }
         }
@@ -172,7 +176,7 @@ impl Worker {
         if may_be_late && !context.health.is_troubled() {
             context.health.answered(now_ms(), true);
         }
-        let login = match select(&mut running, pin!(log_in(&context, server + 1, deadline_ms))).await {
+        let login = match select(&mut running, pin!(log_in(&context, server + 1, self.proof, deadline_ms))).await {
             Either::Left((ended, _)) => return self.finish(ended),
             Either::Right((login, _)) => login,
         };
@@ -237,10 +241,13 @@ impl Worker {
             self.cleanup_at = Instant::now() + CLEANUP_INTERVAL;
         }
         let Err(error) = result else {
-            self.batch_ms = took_ms;
+            (self.batch_ms, self.proof) = (took_ms, Proof::Claim);
             return self.context.health.answered(now_ms(), false);
         };
 
+        if has_server_failed && error.kind() != io::ErrorKind::TimedOut {
+            self.proof = Proof::QueryUnlessQueued;
+        }
         let (is_unwritten, mut calls) = (!batch.may_have_written, batch.into_calls());
         let has_other_server = has_server_failed && failed_servers < self.context.url.servers.len();
         if is_unwritten && (has_other_server || (is_reused && needs_reconnect(&error))) {
@@ -292,18 +299,22 @@ fn discard(mut connection: Connection, context: &Context) {
 /// Returns a connection, and how many milliseconds it took.
 ///
 /// A login that outlasts the deadline marks the server as slow, because its calls expire unsent and get no late reply.
-async fn log_in(context: &Context, first_server: usize, deadline_ms: u64) -> io::Result<(Connection, u64)> {
-    let (began_ms, connector) = (now_ms(), Connector::new(&context.url));
+async fn log_in(
+    context: &Context,
+    first_server: usize,
+    proof: Proof,
+    deadline_ms: u64,
+) -> io::Result<(Connection, u64)> {
+    let (began_ms, logins) = (now_ms(), AtomicU32::new(0));
     // One silent socket must not delay the recovery. But each attempt can cost the server a process, so there are few.
     let attempt = async |deadlines: u64| {
         if deadlines > 0 {
             sleep(Duration::from_millis(deadlines.saturating_mul(reconnect_after_ms(deadline_ms)))).await;
         }
-        connector.open(first_server, true).await
+        connection::open(&context.url, &context.history, &logins, first_server, proof).await
     };
     let first = select_all([0, 1, 3, 6].map(|deadlines| Box::pin(attempt(deadlines))));
-    let login = context.history.logins.paced(&connector.logins, first.map(|(login, ..)| login));
-    let connection = within(lifetime_ms(deadline_ms), login).await?;
+    let connection = within(lifetime_ms(deadline_ms), first.map(|(login, ..)| login)).await?;
     let now_ms = now_ms();
     if now_ms - began_ms >= deadline_ms {
         context.health.answered(now_ms, false);

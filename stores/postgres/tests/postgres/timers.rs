@@ -92,3 +92,24 @@ async fn a_commit_that_waits_for_an_absent_standby_is_cancelled() {
         until("the commit is cancelled", async || waiting() == "0").await;
     }
 }
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn a_rejected_reading_backs_off_without_delaying_the_other_and_is_not_tried_again() {
+    let server = PostgresServer::start(&[]);
+    server.run("CREATE ROLE web LOGIN PASSWORD 'a b' CONNECTION LIMIT 0");
+    let log = "pg_read_file(current_setting('data_directory') || '/../log')";
+    let rejected = || server.run(&format!("SELECT count(*) FROM regexp_matches({log}, 'FATAL:  password auth', 'g')"));
+    let url = format!("{}?user=web&password=a+b", server.url);
+    for _ in 0..15 {
+        assert!(check(&url).await.unwrap_err().contains("too many connections"));
+        skip(5).await;
+    }
+    server.run("ALTER ROLE web SUPERUSER");
+    check(&url).await.unwrap();
+    let logins = rejected();
+    assert!((1..10).contains(&logins.parse::<u32>().unwrap()), "{logins} logins");
+    skip(150).await;
+    check(&url).await.unwrap();
+    assert_eq!(rejected(), logins);
+}
