@@ -44,6 +44,11 @@ fn seeded_runs_keep_the_limit_and_lose_no_place() {
     assert!(failed.is_empty(), "replay with RATELIMIT_SEED, one of {failed:?}");
 }
 
+#[test]
+fn a_call_beside_the_first_probe_after_an_outage_may_be_degraded() {
+    simulate(6_566);
+}
+
 fn sent(world: &World) -> usize {
     world.processes[0].link.lock().unwrap().sent
 }

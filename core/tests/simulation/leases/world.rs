@@ -14,7 +14,7 @@ pub(super) const KEY: KeyRef<'static> = KeyRef::plain(b"ada");
 pub(super) const LEASE_MS: u64 = 3_000;
 const TICK_MS: u64 = 10;
 const DEADLINE_MS: u64 = 200;
-/// The time after an outage in which the circuit breaker closes and each lease is renewed.
+/// The time after an outage in which a probe becomes due and each lease is renewed.
 const RECOVERY_MS: u64 = 1_500;
 
 thread_local!(pub(super) static PROCESS_ID: Cell<u32> = const { Cell::new(1) });
@@ -42,6 +42,8 @@ pub(super) struct Process {
     latency_ms: u64,
     stall_ends_ms: u64,
     outage_ends_ms: u64,
+    /// When the first reply after an outage arrives, which closes the circuit breaker. `None` until a request is executed.
+    probe_ends_ms: Option<u64>,
     /// When a fault may have let its leases expire.
     in_doubt: Range<u64>,
 }
@@ -101,6 +103,7 @@ impl World {
             latency_ms: 0,
             stall_ends_ms: 0,
             outage_ends_ms: 0,
+            probe_ends_ms: Some(0),
             in_doubt: 0..0,
         }
     }
@@ -230,6 +233,11 @@ impl World {
         process.replies.extract_if(.., |(_, at_ms)| *at_ms <= now_ms).for_each(|(deliver, _)| deliver());
         let mut link = process.link.lock().unwrap();
         link.outage = link.outage.filter(|_| now_ms < process.outage_ends_ms);
+        if link.outage.is_some() {
+            process.probe_ends_ms = None;
+        } else if !link.requests.is_empty() {
+            process.probe_ends_ms.get_or_insert(now_ms + TICK_MS);
+        }
         if link.outage != Some(Outage::Timeouts) {
             process
                 .replies
@@ -278,7 +286,17 @@ impl World {
             DecidedBy::Nobody => self.on_failure == OnFailure::Allow,
         };
         assert!(is_within_limit, "more than the limit at {now_ms}: {lease:?}");
-        assert!(!(is_healthy && lease.decision().degraded), "degraded beside a healthy store at {now_ms}");
+        // Only a call probes this kind of store, so an idle process keeps its circuit breaker open.
+        let has_request = !process.link.lock().unwrap().requests.is_empty();
+        let is_probing = process.probe_ends_ms.map_or(has_request, |ends_ms| now_ms < ends_ms);
+        assert!(
+            !(is_healthy && lease.decision().degraded) || is_probing,
+            "degraded beside a healthy store at {now_ms}"
+        );
+        if is_probing && lease.decision().degraded {
+            // The store counts this lease from its first renewal.
+            process.in_doubt.end = process.in_doubt.end.max(now_ms + LEASE_MS / 20 + 2 * TICK_MS);
+        }
         // Calls whose first checks overlap have no order.
         let overtakes = ahead.is_some_and(|other| other.began_ms + 2 * TICK_MS <= began_ms);
         assert!(!(is_healthy && overtakes), "a waiter is overtaken at {now_ms}");
