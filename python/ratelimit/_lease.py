@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 from . import _tasks
 from ._ratelimit import _Lease
-from ._sleep import finish
+from ._sleep import Stores, finish
+from ._workers import finish_in_parallel
 
 if TYPE_CHECKING:
     from ._concurrency import Concurrency
@@ -47,8 +48,9 @@ class ClientLease(Lease):
         super().__init__(jobs, native)
         self._is_held = bool(self.decision)
         self._loop = _tasks.running() if jobs._clients[0]._is_async else None
-        if renewer := native.renew():
-            self._in_background(lambda: renewer)
+        # A quarter of the client's connections stays free for acquires and releases.
+        if renewer := native.renew(jobs._clients[0]._max_concurrency * 3 // 4):
+            self._in_background(lambda: renewer, finish_in_parallel)
 
     def release(self) -> None:
         if self._loop is None:
@@ -66,11 +68,11 @@ class ClientLease(Lease):
         # Not on this thread: a finalizer can interrupt the client while it holds a lock.
         if self._is_held and not sys.is_finalizing():
             self._is_held = False
-            self._in_background(self._native.release)
+            self._in_background(self._native.release, finish)
 
     __del__ = abandon
 
-    def _in_background(self, begin: Callable[[], Any]) -> None:
+    def _in_background(self, begin: Callable[[], Any], drive: Callable[[Any, Stores], None]) -> None:
         """Begins and finishes a call elsewhere, without keeping this lease or a request's context alive."""
         stores, loop = self._jobs._wide, self._loop
 
@@ -80,6 +82,6 @@ class ClientLease(Lease):
         # Without a thread or a loop, the lease expires.
         with suppress(RuntimeError):
             if loop is None:
-                threading.Thread(target=lambda: finish(begin(), stores), name="ratelimit-lease", daemon=True).start()
+                threading.Thread(target=lambda: drive(begin(), stores), name="ratelimit-lease", daemon=True).start()
             else:
                 Context().run(getattr(loop, "run_sync_soon", None) or loop.call_soon_threadsafe, start_task)

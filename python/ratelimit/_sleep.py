@@ -4,6 +4,7 @@ import select
 import sys
 import threading
 import time
+from collections.abc import Callable
 from types import BuiltinFunctionType
 from typing import TYPE_CHECKING, Protocol, TypeGuard, TypeVar, cast
 
@@ -30,8 +31,11 @@ class Stores(Protocol):
     _clients: "tuple[RedisThrough, ...]"
 
 
-def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
-    """Blocks until a call completes, and returns its result. An exception such as KeyboardInterrupt cancels it."""
+def finish(call: "T | _Call[T]", stores: Stores | None = None, dispatch: Callable[[], bool] | None = None) -> T:
+    """Blocks until a call completes, and returns its result. An exception such as KeyboardInterrupt cancels it.
+
+    `dispatch` replaces `run_jobs` while the call is pending.
+    """
     if type(call) is not _Call:
         run_jobs(stores)
         return call
@@ -50,7 +54,7 @@ def finish(call: "T | _Call[T]", stores: Stores | None = None) -> T:
         while type(step := call.poll()) is float:
             if function and (job := function.outbox.take()):
                 function.run(job)
-            elif not run_jobs(stores):
+            elif not (dispatch() if dispatch else run_jobs(stores)):
                 sleep(min(step, max_sleep_s))
         return cast(T, step)
     finally:

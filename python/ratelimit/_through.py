@@ -31,6 +31,7 @@ class RedisThrough:
             error = ValueError if type(max_concurrency) is int else TypeError
             raise error(f"max_concurrency is {max_concurrency!r}, must be an integer from 1 to {MAX_CONCURRENCY}")
         self._send = send
+        self._max_concurrency = max_concurrency
         self._is_async = is_async(send)
         self._outbox: _Outbox[_Command | _Call[Any]] = _Outbox(max_concurrency)
 

@@ -163,6 +163,28 @@ def test_leases_are_renewed_and_forgotten_ones_released(redis: Redis, client: Cl
     asyncio.run(main())
 
 
+def test_a_sync_client_renews_in_parallel_and_leaves_room_for_calls(client: Client) -> None:
+    senders: set[threading.Thread] = set()
+    caller, may_reply = threading.current_thread(), threading.Event()
+
+    def send(*args: str) -> Any:
+        if threading.current_thread() is not caller:
+            senders.add(threading.current_thread())
+            may_reply.wait()
+        return client.execute_command(*args)  # type: ignore[no-untyped-call]
+
+    jobs = create(100, redis_through(send, max_concurrency=4), lease_ms=1000)
+    with ExitStack() as held:
+        for _ in range(20):
+            held.enter_context(jobs.hold("ada"))
+        held.callback(may_reply.set)
+        asyncio.run(eventually(lambda: len(senders) >= 3))
+        asyncio.run(eventually(lambda: jobs.in_flight("ada") == 0))
+        assert len(senders) == 3
+        may_reply.set()
+        asyncio.run(eventually(lambda: jobs.in_flight("ada") == 20))
+
+
 @needs_linux
 @pytest.mark.parametrize(("store", "count"), [("file", 10_000), ("client", 100)], indirect=["store"])
 def test_many_leases_need_no_thread_each(store: Any, count: int) -> None:

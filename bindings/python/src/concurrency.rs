@@ -136,9 +136,9 @@ impl Lease {
     }
 
     /// Returns the call that renews all leases through the user's client, unless it runs already.
-    fn renew(&self) -> Option<PendingCall> {
+    fn renew(&self, max_in_flight: usize) -> Option<PendingCall> {
         let Some(Held::ThroughClient(lease)) = &*self.lock() else { return None };
-        lease.renew().map(PendingCall::unpolled)
+        lease.renew_bounded(max_in_flight).map(PendingCall::unpolled)
     }
 
     fn release(&self, py: Python<'_>) -> ResultOrPending {

@@ -78,13 +78,20 @@ impl Lease {
     /// next lease returns another one.
     #[must_use]
     pub fn renew(&self) -> Option<Call<()>> {
-        self.places.schedule.start(self.claim.as_ref()?)
+        self.renew_bounded(usize::MAX)
+    }
+
+    /// Like [`Lease::renew`], for a client with few connections. Renewals beyond `max_in_flight` wait in the schedule,
+    /// where they neither time out nor delay other calls.
+    #[must_use]
+    pub fn renew_bounded(&self, max_in_flight: usize) -> Option<Call<()>> {
+        self.places.schedule.start(self.claim.as_ref()?, max_in_flight)
     }
 
     /// Returns a call that renews only this lease and ends with its release, for a timer that belongs to a request.
     #[must_use]
     pub fn renew_alone(&self) -> Option<Call<()>> {
-        self.claim.as_ref().and_then(|claim| Schedule::for_one_lease().start(claim))
+        self.claim.as_ref().and_then(|claim| Schedule::for_one_lease().start(claim, 1))
     }
 
     /// Frees the place. The call ends when the store has replied, also to a renewal in flight. Dropping it does not cancel

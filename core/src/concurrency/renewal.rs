@@ -44,7 +44,7 @@ impl Schedule {
     }
 
     /// Adds a lease, unless it is scheduled already. Returns a renewer if none runs.
-    pub(super) fn start(self: &Arc<Self>, claim: &Arc<Claim>) -> Option<Call<()>> {
+    pub(super) fn start(self: &Arc<Self>, claim: &Arc<Claim>, max_in_flight: usize) -> Option<Call<()>> {
         let places = Some(&claim.places).filter(|places| !places.is_inherited())?;
         let mut own = Some(claim.state.lock()).filter(|own| own.schedule.is_none())?;
         let mut state = self.state.lock();
@@ -60,7 +60,8 @@ impl Schedule {
             #[cfg(feature = "std")]
             places.test_clock().inspect(|clock| clock.add_sleepers(self));
             let (places, schedule) = (Arc::clone(places), Arc::clone(self));
-            Call::running(Renewer { places, schedule, in_flight: Vec::new(), stays_until_ms: 0, has_ended: false })
+            let (in_flight, max_in_flight) = (Vec::new(), max_in_flight.clamp(1, MAX_IN_FLIGHT));
+            Call::running(Renewer { places, schedule, in_flight, max_in_flight, stays_until_ms: 0, has_ended: false })
         })
     }
 
@@ -92,6 +93,7 @@ struct Renewer {
     places: Arc<Places>,
     schedule: Arc<Schedule>,
     in_flight: Vec<Renewal>,
+    max_in_flight: usize,
     /// It outlasts its leases until this steady time, so that short jobs do not each start a task.
     stays_until_ms: u64,
     has_ended: bool,
@@ -112,7 +114,7 @@ impl Work<()> for Renewer {
             true
         };
         in_flight.retain_mut(&mut is_pending);
-        for claim in (in_flight.len()..MAX_IN_FLIGHT).map_while(|_| schedule.pop_due(now_ms)) {
+        for claim in (in_flight.len()..self.max_in_flight).map_while(|_| schedule.pop_due(now_ms)) {
             if let Some(mut renewal) = Renewal::start(claim, now_ms)
                 && is_pending(&mut renewal)
             {
@@ -129,7 +131,7 @@ impl Work<()> for Renewer {
             (state.waker, self.has_ended) = (None, true);
             return Ok(());
         }
-        let next = state.claims.keys().next().filter(|_| in_flight.len() < MAX_IN_FLIGHT);
+        let next = state.claims.keys().next().filter(|_| in_flight.len() < self.max_in_flight);
         let wait_ms = next.map_or(period_ms, |(due_ms, _)| due_ms.saturating_sub(now_ms));
         state.wakes_ms = now_ms + wait_ms;
         Err(Step::Sleep(if wait_ms == 0 { Some(0) } else { sooner(sleep_ms, places.timer_ms(wait_ms)) }))
