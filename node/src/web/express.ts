@@ -13,7 +13,7 @@ import { type CompatibleLimit, bySubnet, withDefaults } from "./compatible.js";
 import { type ExpressOptions, decided, translate, unlimited } from "./express-options.js";
 import { holdForRefunds } from "./hold.js";
 import { byIp } from "./key.js";
-import { releaseLater } from "./leases.js";
+import { dropIfDisconnected, releaseLater } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { afterEnd, checkTrust, errorOf, node, refundLater, sendDenial, sendOneRetryAfter, setHeaders, unlessResponded } from "./node.js";
 import type { Limit } from "./options.js";
@@ -92,6 +92,7 @@ export function rateLimit(
     setHeaders(charges, response);
     holdForRefunds(charges, response);
     if (denial !== null) return deny(denial, request, response, next);
+    if (dropIfDisconnected(charges, response)) return;
     refundLater(charges, response);
     return next();
   }

@@ -7,7 +7,7 @@ import { chargesOf } from "./charges.js";
 import { type CompatibleOptions, isCompatible } from "./compatible.js";
 import { isWindowed, withLimit } from "./fastify-options.js";
 import { holdForRefunds } from "./hold.js";
-import { releaseLater, watchOf } from "./leases.js";
+import { dropIfDisconnected, releaseLater, watchOf } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { namedLimitsOf } from "./named.js";
 import { checkTrust, errorOf, node, refundLater, routeName, unlessResponded } from "./node.js";
@@ -134,6 +134,7 @@ function hookOf(given: unknown, scope: Scope, route?: string): Hook & { readonly
       for (const [name, value] of charges.fields) reply.header(name, value);
       holdForRefunds(charges, reply.raw);
       if (denial !== null) return deny(request, reply, denial, limit.warn);
+      if (dropIfDisconnected(charges, reply.raw)) return;
       refundLater(charges, reply.raw);
       return done();
     });

@@ -4,7 +4,7 @@ import type { Header } from "../http.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { holdForRefunds } from "./hold.js";
-import { releaseLater, watchOf } from "./leases.js";
+import { CLIENT_CLOSED, dropIfDisconnected, releaseLater, watchOf } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { node, refundLater, sendOneRetryAfter, setHeaders } from "./node.js";
 import type { LimitOptions } from "./options.js";
@@ -59,6 +59,10 @@ export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): 
     holdForRefunds(charges, context.res);
     try {
       if (denial !== null) return await deny(context, denial, limit.warn);
+      if (dropIfDisconnected(charges, context.res)) {
+        context.status = CLIENT_CLOSED;
+        return;
+      }
       refundLater(charges, context.res);
       return await (watchOf(context.res)?.during(next(), () => context.respond !== false) ?? next());
     } catch (error) {

@@ -23,6 +23,24 @@ export function releaseLater(charges: Charges, response: Watched, reply?: Fastif
   response[WATCH].add(granted.lease);
 }
 
+/** The status that logs show for a dropped request, as in nginx. */
+export const CLIENT_CLOSED = 499;
+
+/**
+ * Frees the places of a request whose client has left before its handler. If it returns true, the handler must not run:
+ * it would have no place, and could wait for a `close` event that has already fired. A dry run drops nothing.
+ */
+export function dropIfDisconnected(charges: Charges, response: Watched): boolean {
+  const watch = response[WATCH];
+  if (watch === undefined) return false;
+  const socket: (Socket & { server?: Server }) | undefined = response.req?.socket;
+  // An adapter's mock socket has no server, and reading the request's body can destroy it.
+  const hasLeft = response.stream?.destroyed ?? (socket?.server && socket.destroyed);
+  if (!hasLeft || !charges.all.some(({ limit }) => limit.gate && !limit.isDryRun)) return false;
+  watch.end();
+  return true;
+}
+
 /** Returns `undefined` unless the request has taken a place. */
 export function watchOf(response: Watched): Watch | undefined {
   return response[WATCH];
@@ -59,11 +77,7 @@ export class Watch {
     response.on("removeListener", (event, listener) => {
       if (event === "drain" && listener.name === "resume" && response.destroyed) this.#isWritten = true;
     });
-    afterEnd(response, () => {
-      this.#sources.length = 0;
-      this.#isWritten = true;
-      this.#update();
-    });
+    afterEnd(response, () => this.end());
     if (reply === undefined) return;
     // At a disconnect Fastify cancels a web stream, and may never end the response.
     const { send } = reply;
@@ -75,6 +89,13 @@ export class Watch {
 
   add(lease: Lease): void {
     this.#leases.push(lease);
+    this.#update();
+  }
+
+  /** Notes that the application will write nothing more. */
+  end(): void {
+    this.#sources.length = 0;
+    this.#isWritten = true;
     this.#update();
   }
 

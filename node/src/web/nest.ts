@@ -13,7 +13,7 @@ import { checkOptions, misuse, wrongType } from "../internal.js";
 import { type Arguments, type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { holdForRefunds } from "./hold.js";
-import { releaseLater } from "./leases.js";
+import { CLIENT_CLOSED, dropIfDisconnected, releaseLater } from "./leases.js";
 import { NamedLimits, namedLimitsOf } from "./named.js";
 import { checkTrust, node, refundLater, routeName, sendDenial, sendOneRetryAfter, setHeaders } from "./node.js";
 import { type Defaults, type Limit, type LimitOptions, checkTypes, inherited } from "./options.js";
@@ -157,6 +157,7 @@ async function enforce(limit: NestLimit, context: ExecutionContext): Promise<tru
   if (!raw(response).headersSent) setHeaders(charges, raw(response));
   holdForRefunds(charges, raw(response));
   if (denial === null) {
+    if (dropIfDisconnected(charges, raw(response))) throw new HttpException("Client Closed Request", CLIENT_CLOSED);
     refundLater(charges, raw(response));
     return true;
   }

@@ -89,6 +89,37 @@ describe("a place", { concurrency: true }, () => {
   }
 });
 
+describe("a client that leaves before its handler starts", { concurrency: true }, () => {
+  for (const name of Object.keys(frameworks).filter((name) => !["Hono", "fetch"].includes(name))) {
+    for (const [when, limitsOf, calls] of [
+      ["during the acquire", (jobs, slow) => [[jobs, slow]], 0],
+      [
+        "during an inner limit",
+        (jobs, slow) => [
+          [jobs, { key }],
+          ["9/day", slow],
+        ],
+        0,
+      ],
+      ["during a dry run", (jobs, slow) => [[jobs, { ...slow, dryRun: true }]], 1],
+    ]) {
+      test(`${when} keeps no place in ${name}`, async (context) => {
+        const [jobs, entered, work, answer] = [concurrency(1), latch(), latch(), mock.fn()];
+        const limits = limitsOf(jobs, { key: () => entered.lift() ?? work });
+        const client = open(await start(context, name, () => [{ path: "/", limits, answer }]), "/");
+        await entered;
+        await leave(client);
+        // A blocked event loop runs an overdue timer before it reads the disconnect.
+        await sleep(10);
+        work.lift("a");
+        await sleep(10);
+        await holds(jobs, 0);
+        assert.deepEqual([jobs.stats().allowed, answer.mock.callCount()], [1, calls]);
+      });
+    }
+  }
+});
+
 test("streams keep their places while Redis is stopped", async (context) => {
   const { url, server } = await startRedis();
   context.after(() => server.kill("SIGKILL"));
