@@ -16,3 +16,6 @@ await lease.release();
 rateLimit(jobs, { key: () => "ada" });
 rateLimit(() => jobs.withLimit(1), { key: () => "ada" });
 jobs.close();
+const other = concurrency(1, options);
+await (other.ready(5000) satisfies Promise<void>);
+await (other.clear() satisfies Promise<void>);
