@@ -216,6 +216,8 @@ impl Work<AcquireResult> for Acquire {
         if !mem::replace(&mut self.is_queued, true) {
             return self.poll(waker);
         }
+        // Time behind other waiters does not lengthen the pause, or a backlog would leave places idle.
+        self.polls_since_ms = self.polls_since_ms.filter(|_| is_first);
         let polls = is_first && (!places.needs_no_grants() || self.denial.kind == Kind::Saturated);
         let pause_ms = polls.then(|| self.next_poll_ms.saturating_sub(places.wide.steady_ms()));
         Err(Step::Sleep(sooner(pause_ms, places.timer_ms(left_ms).filter(|_| self.ends_ms != Some(u64::MAX)))))

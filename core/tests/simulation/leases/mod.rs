@@ -96,6 +96,14 @@ fn a_queue_drains_although_calls_arrive_faster_than_round_trips() {
 }
 
 #[test]
+fn the_pause_does_not_grow_in_a_queue_that_moves() {
+    let mut world = World::new(0, 1, false);
+    (0..100).for_each(|_| world.acquire(0, 1, 60_000, 100));
+    world.run_for(100 * (100 + 70));
+    assert_eq!(world.processes[0].granted, 100);
+}
+
+#[test]
 fn a_long_queue_sends_checks_only_for_free_places() {
     let mut world = World::new(0, 1, false);
     (0..11).for_each(|_| world.acquire(0, 10, 60_000, 100));
