@@ -33,9 +33,27 @@ pub(crate) struct Tables {
 struct State {
     /// Whether this process has looked at their persistence since they were last missing.
     is_reviewed: bool,
-    records_missing_since: Option<Instant>,
+    records_absence: Option<Absence>,
     /// Kept separately, because most batches succeed without the catalog.
-    catalog_missing_since: Option<Instant>,
+    catalog_absence: Option<Absence>,
+}
+
+/// The calls in a row that have found a table missing.
+struct Absence {
+    first: Instant,
+    last: Instant,
+    was_restarted: bool,
+}
+
+impl Absence {
+    /// After a long gap this may be another restore, so the wait restarts. It does so only once, or a process with rare
+    /// calls would never create the tables.
+    fn extend(&mut self, now: Instant) -> Duration {
+        if now - mem::replace(&mut self.last, now) >= RESTORE && !mem::replace(&mut self.was_restarted, true) {
+            self.first = now;
+        }
+        now - self.first
+    }
 }
 
 impl Tables {
@@ -53,8 +71,8 @@ impl Tables {
     pub(crate) fn found(&self, with_catalog: bool) {
         self.were_seen.store(true, Relaxed);
         self.state.with(|state| {
-            state.records_missing_since = None;
-            state.catalog_missing_since.take_if(|_| with_catalog);
+            state.records_absence = None;
+            state.catalog_absence.take_if(|_| with_catalog);
         });
     }
 
@@ -83,8 +101,8 @@ impl Tables {
         let is_catalog = error.to_string().contains("catalog_v1");
         self.state.with(|state| {
             state.is_reviewed &= is_catalog;
-            let since = if is_catalog { &mut state.catalog_missing_since } else { &mut state.records_missing_since };
-            now - *since.get_or_insert(now)
+            let absence = if is_catalog { &mut state.catalog_absence } else { &mut state.records_absence };
+            absence.get_or_insert(Absence { first: now, last: now, was_restarted: false }).extend(now)
         })
     }
 }

@@ -19,11 +19,12 @@ async fn check(url: &str) -> Result<(), String> {
 async fn tables_that_were_seen_are_recreated_only_after_ten_seconds() {
     let server = PostgresServer::start(&[]);
     check(&server.url).await.unwrap();
-    for _ in 0..2 {
+    // After a long gap, the second call may have met another restore.
+    for gaps in [[3, 7], [3600, 3600], [3, 7]] {
         let sessions = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'ratelimit'";
         until("the cleanup has ended", async || server.run(sessions) == "0").await;
         server.run("DROP SCHEMA ratelimit CASCADE");
-        for seconds in [3, 7] {
+        for seconds in gaps {
             let error = check(&server.url).await.unwrap_err();
             assert!(error.contains("have been dropped") && !error.contains("--sql"), "{error}");
             skip(seconds).await;
