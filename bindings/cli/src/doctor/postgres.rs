@@ -13,6 +13,7 @@ const CHECKS: [&str; 8] =
     ["connection", "version", "tables", "permissions", "write", "round_trip", "persistence", "clock"];
 const TIMEOUT_MS: u64 = 10_000;
 const MIGRATE: &str = "have an administrator run the SQL that `ratelimit doctor --sql` prints";
+const GRANT: &str = "have the owner grant that: `ratelimit doctor --sql` ends with the statements, as comments";
 const USE_PRIMARY: &str = "connect to the primary, or make the database writable";
 
 /// What to do about an error that contains a string. The first match applies.
@@ -28,6 +29,7 @@ const REMEDIES: &[(&str, &str)] = &[
     ("unsupported startup parameter", "remove options from the URL, or let the pooler ignore them"),
     ("SQLSTATE", "see the log of the server or its pooler"),
     ("TLS: ", "check the certificates, and this machine's clock"),
+    ("no answer after", "check the host and port, the firewall, and whether a pooler has a free server connection"),
 ];
 
 pub(crate) fn migration() -> Result<String, Failure> {
@@ -104,7 +106,7 @@ fn permissions(facts: &Facts) -> Finding {
     match &*facts.missing_privileges {
         "" if facts.has_tables => Finding::ok("the role may read and write the tables"),
         "" => Finding::not_run(),
-        missing => Finding::failed(format!("the role lacks {missing}"), MIGRATE),
+        missing => Finding::failed(format!("the role lacks {missing}"), GRANT),
     }
 }
 
