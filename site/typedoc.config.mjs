@@ -44,7 +44,7 @@ export default {
   excludeInternal: true,
   excludeExternals: true,
   // Unexported types are documented if a public signature names them, except those of these files.
-  externalPattern: ["**/node_modules/**", "**/src/{internal,counts,sleepers,cloudflare-store,web/platform}.ts"],
+  externalPattern: ["**/node_modules/**", "**/src/{internal,counts,sleepers,cloudflare-store,web/platform,concurrency/gate}.ts"],
   excludeProtected: true,
   disableSources: true,
   readme: "none",
