@@ -34,7 +34,7 @@ def test_an_edit_warns_once_and_its_advice_restores_the_month(run: Run) -> None:
     [warning] = log.splitlines()
     assert used == "0"
     assert "counters and blocks do not apply" in warning
-    repair = warning.partition("To keep them, write ")[2].replace("...", "**where")
+    repair = warning.partition("keep them: write ")[2].replace("...", "**where")
     assert run(f"print({repair}.usage('acme')[1].used)") == ("9000", "")
 
 

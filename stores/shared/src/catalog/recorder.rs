@@ -203,7 +203,7 @@ impl Recorder {
             return None;
         }
         has_warned.store(true, SeqCst);
-        // Entries have only their last use, so the order is known only to the process that adds the second one.
+        // Entries have only their last use, so only the process that adds the second one has a hint of the order.
         Some(warning::text(own, &others, (entries.len() == 1).then_some(others[0])))
     }
 }

@@ -11,15 +11,18 @@ pub(super) fn matters(entry: &Entry, now_ms: u64) -> bool {
     is_recent && longest_window_ms(&entry.policies) >= HOUR_MS
 }
 
-/// Returns the end of a sentence about the store. It recommends only a `predecessor`: a string known to be the oldest.
+/// Even a sole entry can be the newer string, if the catalog was lost or the older one never had an entry.
+const IF_OLDER: &str = "The store does not record which string is older. If this process has the newer one, keep them:";
+
+/// Returns the end of a sentence about the store. It recommends only a `predecessor`: the catalog's sole entry.
 pub(super) fn text(own: &[Policy], others: &[&[Policy]], predecessor: Option<&[Policy]>) -> String {
     let quoted = |policies: &[Policy]| format!("\"{}\"", stack_text(policies));
     let allows_view = |other: &[Policy]| Records::new(other).and_then(|records| records.with_policies(own)).is_ok();
     let advice = match predecessor {
         Some(old) if allows_view(old) => {
-            format!("To keep them, write shared({}, ...).with_limits({})", quoted(old), quoted(own))
+            format!("{IF_OLDER} write shared({}, ...).with_limits({})", quoted(old), quoted(own))
         }
-        Some(_) => "To keep them, go back to that policy string: a view can change only the limits of windows".into(),
+        Some(_) => format!("{IF_OLDER} go back to the other, because a view can change only the limits of windows"),
         None => "The store does not record which string is older. Compare their counts with `ratelimit key list`, \
                  pass the string that holds them to shared, and change limits only through with_limits"
             .into(),

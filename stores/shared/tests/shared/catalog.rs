@@ -92,7 +92,8 @@ fn the_warning_has_the_repair_and_comes_once_for_a_name() {
     assert_eq!(recorder.poll_warning(), Poll::Pending);
     let expected = format!(
         "was used with \"{OLD}\" within the last day. Those counters and blocks do not apply to \"{NEW}\". \
-         To keep them, write shared(\"{OLD}\", ...).with_limits(\"{NEW}\")"
+         The store does not record which string is older. If this process has the newer one, keep them: \
+         write shared(\"{OLD}\", ...).with_limits(\"{NEW}\")"
     );
     assert_eq!(warning(&recorder, &[(OLD, DAY_MS)]), Some(expected));
     assert_eq!(recorder.poll_warning(), Poll::Ready(None));
@@ -102,7 +103,7 @@ fn the_warning_has_the_repair_and_comes_once_for_a_name() {
 }
 
 #[test]
-fn no_string_is_recommended_unless_it_is_known_to_be_the_oldest() {
+fn no_string_is_recommended_unless_it_is_the_sole_entry() {
     let third = "300/minute; 10000/month";
     for (name, own, entries) in [
         ("restarted old worker", OLD, [(NEW, 0), (OLD, HOUR_MS)]),
@@ -112,7 +113,10 @@ fn no_string_is_recommended_unless_it_is_known_to_be_the_oldest() {
         ("other windows", OLD, [("5/hour", 0), (OLD, 0)]),
     ] {
         let text = warning(&open(name, own), &entries).unwrap();
-        assert!(text.contains("does not record which string is older") && !text.contains("To keep"), "{name}: {text}");
+        assert!(
+            text.contains("does not record which string is older") && !text.contains("keep them"),
+            "{name}: {text}"
+        );
     }
 }
 
@@ -121,7 +125,7 @@ fn a_concurrency_limit_of_the_same_name_is_no_change_of_policies() {
     let leases = "sliding 99991/hour";
     assert_eq!(warning(&open("leases", leases), &[(OLD, 0)]), None);
     assert_eq!(warning(&open("leases", OLD), &[(leases, 0)]), None);
-    assert!(warning(&open("leases", NEW), &[(leases, 0), (OLD, 0)]).unwrap().contains("To keep them"));
+    assert!(warning(&open("leases", NEW), &[(leases, 0), (OLD, 0)]).unwrap().contains("keep them"));
 }
 
 #[test]
