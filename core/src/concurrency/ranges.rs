@@ -48,7 +48,9 @@ pub fn wide_policy(lease_ms: u64) -> Result<Policy, String> {
 #[must_use]
 pub fn lease_ms_of(policies: &[Policy]) -> Option<u64> {
     let lease_ms = policies.first()?.window().length_ms();
-    (policies == [wide_policy(lease_ms).ok()?]).then_some(lease_ms)
+    // Not `wide_policy`, whose error would allocate in a limiter's first check.
+    let is_in_range = (LEASE_MS.min.into()..=LEASE_MS.max.into()).contains(&lease_ms);
+    (is_in_range && policies == [policy(WIDE_LIMIT, lease_ms)]).then_some(lease_ms)
 }
 
 pub(super) fn policy(limit: u32, lease_ms: u64) -> Policy {

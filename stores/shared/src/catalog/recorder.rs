@@ -187,24 +187,24 @@ impl Recorder {
         if lease_ms_of(own).is_some() {
             return None;
         }
-        let entries = Vec::from_iter(entries.iter().filter(|entry| lease_ms_of(&entry.policies).is_none()));
+        let entries = || entries.iter().filter(|entry| lease_ms_of(&entry.policies).is_none());
         let (limits, views) = (shard(name).load(), views.load());
         let siblings = || limits.iter().flat_map(|limits| limits.iter()).filter(|limit| limit.has_name(store, name));
         // Under a new policy string, a view with the old one is only some customer's plan, and repairs nothing.
-        let is_new = entries.iter().all(|entry| entry.policies != *own);
+        let is_new = entries().all(|entry| entry.policies != *own);
         let is_open = |other: &Vec<Policy>| {
             other == own
                 || (!is_new && views.contains(other))
                 || siblings().any(|limit| limit.policies == *other && limit.is_open())
         };
-        let others = entries.iter().filter(|entry| !is_open(&entry.policies) && warning::matters(entry, *store_now_ms));
+        let others = entries().filter(|entry| !is_open(&entry.policies) && warning::matters(entry, *store_now_ms));
         let others = Vec::from_iter(others.map(|entry| &entry.policies[..]));
         if others.is_empty() || expects_several_policies(name) || siblings().any(|it| it.has_warned.load(SeqCst)) {
             return None;
         }
         has_warned.store(true, SeqCst);
         // Entries have only their last use, so only the process that adds the second one has a hint of the order.
-        Some(warning::text(own, &others, (entries.len() == 1).then_some(others[0])))
+        Some(warning::text(own, &others, (entries().count() == 1).then_some(others[0])))
     }
 }
 
