@@ -22,14 +22,22 @@ def manual_clock() -> ManualClock:
 
 @pytest.fixture
 def no_rate_limits(pytestconfig: "pytest.Config") -> Iterator[None]:
-    """Disables all `ratelimit.web` limits for the test. See `ratelimit_everything`."""
+    """Disables all `ratelimit.web` limits for the test.
+
+    Args:
+        pytestconfig: Supplied by pytest. Its option `ratelimit_everything` extends the fixture to all limiters.
+    """
     with limits_off(everything=pytestconfig.getini(EVERYTHING)):
         yield
 
 
 @pytest.fixture
 def fresh_rate_limits(pytestconfig: "pytest.Config") -> Iterator[None]:
-    """Resets the counters of all `ratelimit.web` limits before and after the test. See `ratelimit_everything`."""
+    """Resets the counters of all `ratelimit.web` limits before and after the test.
+
+    Args:
+        pytestconfig: Supplied by pytest. Its option `ratelimit_everything` extends the fixture to all limiters.
+    """
     clear_limits(everything=pytestconfig.getini(EVERYTHING))
     yield
     clear_limits(everything=pytestconfig.getini(EVERYTHING))
