@@ -60,12 +60,13 @@ impl Batch {
 
     /// Runs the calls and replies to them. After an error they have no reply, unless nothing had to be written.
     pub(crate) async fn run(&mut self, connection: &mut Connection, context: &Context) -> io::Result<()> {
+        let were_seen = context.history.tables.were_seen();
         let mut result = self.transact(connection, context).await;
         if context.maintains_tables
             && let Err(error) = &result
             && code(error) == MISSING_TABLE
         {
-            result = context.history.tables.create(connection, &context.url, error).await;
+            result = context.history.tables.create(connection, &context.url, error, were_seen).await;
             if result.is_ok() {
                 return self.transact(connection, context).await;
             }

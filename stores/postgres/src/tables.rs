@@ -57,6 +57,10 @@ impl Absence {
 }
 
 impl Tables {
+    pub(crate) fn were_seen(&self) -> bool {
+        self.were_seen.load(Relaxed)
+    }
+
     pub(crate) fn needs_review(&self) -> bool {
         self.state.with(|state| !state.is_reviewed)
     }
@@ -77,8 +81,16 @@ impl Tables {
     }
 
     /// Creates the tables after the error `missing`, unless a restore may be about to. Its rows would collide with ours.
-    pub(crate) async fn create(&self, connection: &mut Connection, url: &Url, missing: &io::Error) -> io::Result<()> {
-        if self.missing_for(missing, Instant::now()) < RESTORE && self.were_seen.load(Relaxed) {
+    ///
+    /// `were_seen` is from before the failed statement: another connection may have created them for the first time since.
+    pub(crate) async fn create(
+        &self,
+        connection: &mut Connection,
+        url: &Url,
+        missing: &io::Error,
+        were_seen: bool,
+    ) -> io::Result<()> {
+        if self.missing_for(missing, Instant::now()) < RESTORE && were_seen {
             return Err(with_code(MISSING_TABLE, VANISHED));
         }
         let is_durable = url.synchronous_commit != "off";

@@ -5,6 +5,9 @@ use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_testkit::{PostgresServer, until};
 use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{mpsc, oneshot};
 
 const ROWS: &str = "SELECT count(*) FROM ratelimit.records_v1";
 
@@ -28,6 +31,47 @@ async fn overlapping_batches_create_the_tables_once_and_count_exactly_under_unus
         assert_eq!(server.run(ROWS), "100");
         server.run("DROP SCHEMA ratelimit CASCADE");
     }
+}
+
+/// Starts a proxy and returns its URL. It holds each reply about a missing table until the test drops that reply's gate.
+async fn hold_missing_tables(url: &str, gates: mpsc::UnboundedSender<oneshot::Sender<()>>) -> String {
+    let host = url.split(['@', '/']).nth(3).unwrap().to_owned();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = url.replace(&host, &listener.local_addr().unwrap().to_string());
+    tokio::spawn(async move {
+        loop {
+            let (mut from_client, mut to_client) = listener.accept().await.unwrap().0.into_split();
+            let (mut from_server, mut to_server) = TcpStream::connect(&host).await.unwrap().into_split();
+            let (gates, mut buffer) = (gates.clone(), vec![0; 65_536]);
+            tokio::spawn(async move { copy(&mut from_client, &mut to_server).await });
+            tokio::spawn(async move {
+                while let Ok(length @ 1..) = from_server.read(&mut buffer).await {
+                    if String::from_utf8_lossy(&buffer[..length]).contains("C42P01\0") {
+                        let (gate, opened) = oneshot::channel();
+                        let _ = gates.send(gate);
+                        let _ = opened.await;
+                    }
+                    let _ = to_client.write_all(&buffer[..length]).await;
+                }
+            });
+        }
+    });
+    url
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn a_late_error_from_before_the_tables_were_created_is_not_taken_for_a_restore() {
+    let server = PostgresServer::start(&[]);
+    let (sender, mut gates) = mpsc::unbounded_channel();
+    let url = hold_missing_tables(&server.url, sender).await;
+    let [slow, fast] = [(); 2].map(|()| open(&url, "sliding 5/day"));
+    let late = tokio::spawn(async move { slow.decide("ada".as_key(), None, 1, true).await });
+    let gate = gates.recv().await.unwrap();
+    drop(gates);
+    assert_eq!(fast.decide("bob".as_key(), None, 1, true).await.unwrap().remaining, 4);
+    drop(gate);
+    assert_eq!(late.await.unwrap().unwrap().remaining, 4);
 }
 
 #[tokio::test]
