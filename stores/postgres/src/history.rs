@@ -8,6 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU8;
 use std::sync::{Arc, Mutex, PoisonError};
 
+/// A URL with a rotating token is a new one each time. Above this many, the URLs without a store are forgotten.
+const MAX_URLS: usize = 1_000;
+
 /// By the URL's hash, so that no password stays in memory.
 static HISTORIES: Local<BTreeMap<[u8; 32], Arc<History>>> = Local(PerProcess::new());
 
@@ -21,7 +24,13 @@ pub(crate) struct History {
 
 impl History {
     pub(crate) fn of(url: &str) -> Arc<History> {
-        HISTORIES.with(|all| Arc::clone(all.entry(Sha256::digest(url).into()).or_default()))
+        HISTORIES.with(|all| {
+            let history = Arc::clone(all.entry(Sha256::digest(url).into()).or_default());
+            if all.len() > MAX_URLS {
+                all.retain(|_, history| Arc::strong_count(history) > 1);
+            }
+            history
+        })
     }
 }
 

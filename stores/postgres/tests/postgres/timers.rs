@@ -5,7 +5,8 @@ use ratelimit_core::driver::{Operation, Query, Times};
 use ratelimit_core::{AsKey, Policy};
 use ratelimit_postgres::Postgres;
 use ratelimit_shared::Remote;
-use ratelimit_testkit::{PostgresServer, until};
+use ratelimit_testkit::{PostgresServer, ran_alone, until};
+use tokio::runtime::Handle;
 
 const LIMIT: &str = "sliding 5/day";
 
@@ -31,6 +32,26 @@ async fn tables_that_were_seen_are_recreated_only_after_ten_seconds() {
         }
         check(&server.url).await.unwrap();
     }
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn rotating_tokens_displace_what_is_known_about_unused_urls() {
+    if ran_alone() {
+        return;
+    }
+    let server = PostgresServer::start(&[]);
+    let [used, unused] = ["used", "unused"].map(|name| format!("{}?application_name={name}", server.url));
+    let _store = Postgres::new(&used).unwrap();
+    check(&used).await.unwrap();
+    check(&unused).await.unwrap();
+    until("the workers have ended", async || Handle::current().metrics().num_alive_tasks() == 0).await;
+    server.run("DROP SCHEMA ratelimit CASCADE");
+    for token in 0..1_000 {
+        Postgres::new(&format!("{}?sslmode=disable&password={token}", server.url)).unwrap();
+    }
+    assert!(check(&used).await.unwrap_err().contains("have been dropped"));
+    check(&unused).await.unwrap();
 }
 
 #[tokio::test]
