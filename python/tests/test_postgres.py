@@ -206,7 +206,9 @@ def test_missing_rights_keep_the_limit_and_the_printed_migration_repairs_them(ca
         assert doctor(url, status=1)["tables"].startswith("failed")
         migration = cli("doctor", "--sql")
         server.sql(migration)
-        assert "USAGE on the schema, SELECT on " in doctor(url, status=1)["permissions"]
+        permissions = doctor(url, status=1)["permissions"]
+        assert "USAGE on the schema, SELECT on " in permissions
+        assert "have the owner grant that" in permissions
         assert counted(limits, "bob") == ["local"] * 3
 
         server.sql(migration.replace("-- GRANT", "GRANT"))

@@ -13,7 +13,8 @@ pub(crate) const REJECTED_EARLY: &str = "the server cannot accept another connec
 const READ_ONLY_MODE: &str = "the database is in read-only mode";
 pub(crate) const VANISHED: &str =
     "the tables have been dropped; they are created again shortly, unless a restore does it";
-const MIGRATE: &str = "have an administrator run the SQL that `ratelimit doctor --sql` prints";
+/// The remedy for tables or privileges that are missing.
+pub const MIGRATE: &str = "have an administrator run the SQL that `ratelimit doctor --sql` prints";
 
 /// An error with an SQLSTATE. It leaves out the server's details, which can quote a key.
 #[derive(Debug)]

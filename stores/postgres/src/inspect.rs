@@ -12,6 +12,7 @@ use ratelimit_shared::wall_clock_ms;
 use std::io;
 use std::time::{Duration, Instant};
 
+pub use crate::errors::MIGRATE;
 pub use crate::tables::{SET_LOGGED, UNLOGGED};
 
 /// Returns the SQL that creates the tables, for a migration.

@@ -12,7 +12,6 @@ use std::sync::Arc;
 const CHECKS: [&str; 8] =
     ["connection", "version", "tables", "permissions", "write", "round_trip", "persistence", "clock"];
 const TIMEOUT_MS: u64 = 10_000;
-const MIGRATE: &str = "have an administrator run the SQL that `ratelimit doctor --sql` prints";
 const GRANT: &str = "have the owner grant that: `ratelimit doctor --sql` ends with the statements, as comments";
 const USE_PRIMARY: &str = "connect to the primary, or make the database writable";
 
@@ -98,7 +97,7 @@ fn tables(facts: &Facts) -> Finding {
             )
         }
         (false, true) => Finding::ok("missing, so the service's first call creates them"),
-        (false, false) => Finding::failed("missing, and this role may not create them", MIGRATE),
+        (false, false) => Finding::failed("missing, and this role may not create them", inspect::MIGRATE),
     }
 }
 
@@ -127,5 +126,19 @@ fn persistence(facts: &Facts) -> Finding {
         (false, _) => Finding::warning("fsync is off, so a crash can lose all counts", "set fsync to on"),
         (true, true) => Finding::ok("each commit is flushed"),
         (true, false) => Finding::ok("asynchronous commits, so a crash loses the last moment's counts"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Postgres, failure, inspect, runtime};
+    use std::net::TcpListener;
+
+    #[test]
+    fn a_timeout_names_a_full_pooler() {
+        let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+        let postgres = Postgres::existing(&format!("postgres://app@{}/app", silent.local_addr().unwrap())).unwrap();
+        let error = runtime().unwrap().block_on(inspect::facts(&postgres, 1)).unwrap_err();
+        assert!(failure(&error.to_string()).remedy.unwrap().contains("pooler has a free server connection"));
     }
 }

@@ -32,7 +32,7 @@ impl Status {
 pub(super) struct Finding {
     pub(super) status: Status,
     detail: String,
-    remedy: Option<String>,
+    pub(super) remedy: Option<String>,
 }
 
 impl Finding {

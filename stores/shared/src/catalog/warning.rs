@@ -12,7 +12,7 @@ pub(super) fn matters(entry: &Entry, now_ms: u64) -> bool {
 }
 
 /// Even a sole entry can be the newer string, if the catalog was lost or the older one never had an entry.
-const IF_OLDER: &str = "The store does not record which string is older. If this process has the newer one, keep them:";
+const IF_NEWER: &str = "If this process has the newer one, keep them:";
 
 /// Returns the end of a sentence about the store. It recommends only a `predecessor`: the catalog's sole entry.
 pub(super) fn text(own: &[Policy], others: &[&[Policy]], predecessor: Option<&[Policy]>) -> String {
@@ -20,16 +20,19 @@ pub(super) fn text(own: &[Policy], others: &[&[Policy]], predecessor: Option<&[P
     let allows_view = |other: &[Policy]| Records::new(other).and_then(|records| records.with_policies(own)).is_ok();
     let advice = match predecessor {
         Some(old) if allows_view(old) => {
-            format!("{IF_OLDER} write shared({}, ...).with_limits({})", quoted(old), quoted(own))
+            format!("{IF_NEWER} write shared({}, ...).with_limits({})", quoted(old), quoted(own))
         }
-        Some(_) => format!("{IF_OLDER} go back to the other, because a view can change only the limits of windows"),
-        None => "The store does not record which string is older. Compare their counts with `ratelimit key list`, \
-                 pass the string that holds them to shared, and change limits only through with_limits"
-            .into(),
+        Some(_) => format!("{IF_NEWER} go back to the other, because a view can change only the limits of windows"),
+        None => {
+            "Compare their counts with `ratelimit key list`, pass the string that holds them to shared, and change \
+                 limits only through with_limits"
+                .into()
+        }
     };
     let others = Vec::from_iter(others.iter().map(|other| quoted(other))).join(" and ");
     format!(
-        "was used with {others} within the last day. Those counters and blocks do not apply to {}. {advice}",
+        "was used with {others} within the last day. Those counters and blocks do not apply to {}. \
+         The store does not record which string is older. {advice}",
         quoted(own)
     )
 }
