@@ -94,10 +94,16 @@ def function_of_api_view(handler: Any) -> Any:
 
 def operation_of(view: Any, method: str) -> Any:
     """Returns the operation of Ninja that a view runs for an HTTP method, or None."""
+    for operation in operations_of(view):
+        if method in operation.methods:
+            return operation
+    return None
+
+
+def operations_of(view: Any) -> list[Any]:
     if getattr(view, "__module__", None) != "ninja.operation":
-        return None
-    operations = (each for owner in captured_by(view) for each in getattr(owner, "operations", ()))
-    return next((operation for operation in operations if method in operation.methods), None)
+        return []
+    return [each for owner in captured_by(view) for each in getattr(owner, "operations", ())]
 
 
 def captured_by(function: Any) -> list[Any]:

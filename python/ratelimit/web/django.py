@@ -30,6 +30,7 @@ from ._django_routes import (
 from ._django_settings import check_setting_is_used, group, limit_of_settings
 from ._function import run
 from ._held_body import release
+from ._ninja_order import watch_order
 from ._report import report_once
 from ._request import EnvironRequest, Header, ScopeRequest, carrier
 from ._results import Results, clear_suspicion, is_suspect, results_of, suspect, warn_of_helper
@@ -256,6 +257,7 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
         return coroutine if can_wait else run(coroutine)
 
     limit._mark(limited)
+    watch_order(view, limited)
     if is_async:
         markcoroutinefunction(limited)
     return cast(Callable[P, R], limited)

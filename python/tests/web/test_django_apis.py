@@ -92,6 +92,27 @@ def test_the_denial_of_a_view_is_a_429(kind, earlier, has_middleware, caplog):
     assert "wrong_result" not in caplog.text
 
 
+def test_a_limit_above_the_route_of_ninja_is_reported(caplog):
+    api, router = NinjaAPI(urls_namespace=str(uuid.uuid4())), Router()
+
+    @RateLimit("0/day").django
+    @router.get("/it")
+    def misplaced(request):
+        return []
+
+    api.add_router("", router)
+    with warns(caplog, "not_attached"), django_site("asgi", [path("", api.urls)], MIDDLEWARE=[]) as app:
+        call(app, "/it")
+    assert "misplaced is off" in caplog.text
+
+
+def test_a_registered_function_can_be_limited_on_another_route(caplog):
+    api, limit = NinjaAPI(urls_namespace="reused"), RateLimit("0/day")
+    api.get("/limited")(limit.django(api.get("/free")(lambda request: [])))
+    with warns(caplog), django_site("asgi", [path("", api.urls)]) as app:
+        assert (passed(app, "/free"), passed(app, "/limited")) == (8, 0)
+
+
 def test_a_view_whose_data_a_decorator_converts_is_denied_with_429():
     limited = RateLimit("sliding 1/day").django(lambda request: {})
     view = decorators.api_view()(functools.wraps(limited)(lambda request: Response(limited(request))))

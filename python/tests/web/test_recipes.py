@@ -301,7 +301,7 @@ def test_numbers_per_call(load: Load) -> None:
     assert [hit("search", "ada", 2, 3600) for _ in range(3)] == [True, True, False]
 
 
-def test_the_replacements_for_throttles(load: Load) -> None:
+def test_the_replacements_for_throttles(load: Load, caplog: pytest.LogCaptureFixture) -> None:
     from ninja import NinjaAPI
 
     page, api = load(MIGRATING), NinjaAPI(urls_namespace="recipe")
@@ -309,9 +309,10 @@ def test_the_replacements_for_throttles(load: Load) -> None:
     api.get("/ninja")(lambda request: {})
     throttles = [page["AnonThrottle"], page["UserThrottle"]]
     view = type("Api", (APIView,), {"get": staticmethod(hello), "throttle_classes": throttles})
-    with django_site("wsgi", [path("drf", view.as_view()), path("", api.urls)], RATELIMIT_DEFAULTS={}) as app:
+    with django_site("asgi", [path("drf", view.as_view()), path("", api.urls)], RATELIMIT_DEFAULTS={}) as app:
         assert [passed(app, url, times=60) for url in ("/drf", "/ninja")] == [60, 40]
         assert page["user"].limiter.remaining("192.0.2.1") == 940
+    assert "not_attached" not in caplog.text
 
 
 def test_a_login_that_always_redirects(load: Load) -> None:
