@@ -37,6 +37,8 @@ class Rule:
         self.limit = limit
         self.limiters = limiters
         self.options = options
+        self.of_group: set[str] = set()
+        """The options that are only defaults from a `Limits` group."""
         self.key = source_of(options.get("key", by_ip))
         cost = options.get("cost", 1)
         self._cost = cost if isinstance(cost, int) else Callback("cost", cost)
@@ -304,7 +306,11 @@ class Rule:
         inherited = {name: value for name, value in self.options.items() if name not in NOT_INHERITED}
         if not isinstance(chosen.limit, Callback) and only_counts(chosen.limit) and inherited.pop("refund_if", None):
             report_once(f"ignored_option: refund_if has no effect when {self.limit} returns a store that only counts")
-        return Rule(chosen.limit, chosen.limiters, cast(Options, {**inherited, **chosen.options}))
+        own = inherited.keys() - self.of_group
+        over_group = {name: inherited[name] for name in own & chosen.of_group}
+        rule = Rule(chosen.limit, chosen.limiters, cast(Options, {**inherited, **chosen.options, **over_group}))
+        rule.of_group = rule.options.keys() - own - (chosen.options.keys() - chosen.of_group)
+        return rule
 
     def _check_lockout(self, of_chosen: int | None) -> None:
         if "lockout_ms" in self.limiters.options and of_chosen is None:

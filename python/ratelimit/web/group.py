@@ -1,7 +1,7 @@
 """`Limits`: one configuration for limits that are declared at import and configured at startup."""
 
 import re
-from collections.abc import Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Mapping
 from threading import RLock
 from typing import TYPE_CHECKING, Any, cast
 from weakref import WeakSet
@@ -11,6 +11,7 @@ from .._in_use import Owner
 from .._limiter import Limiter
 from .._ratelimit import Policy
 from .._shared import SharedLimiter, shared
+from ._handed_out import HandedOut
 from ._limiters import LIMITER_OPTIONS, RATE_OPTIONS, IdleLimiters, Limiters, Policies, in_use
 from ._report import report_once
 from ._request import Request
@@ -25,8 +26,6 @@ if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 MEMORY = "memory://"
-MAX_CACHED_LIMITERS = 1024
-"""The cache of `Limits.shared` is emptied at this size. The counters stay in the store."""
 
 NOT_CONFIGURED = (
     "not_configured: a group of limits is used before it has a store, so it counts in the memory of this process. "
@@ -137,7 +136,8 @@ class Limits:
     def configure(self, **options: "Unpack[GroupOptions]") -> None:
         """Sets the group's options, on top of the constructor's, and opens the store.
 
-        Each call replaces the previous one. Requests in flight finish on their old limiter.
+        Each call replaces the previous one. Requests in flight finish on their old limiter. A warning names each
+        outdated result of `shared` or `concurrency` that is still referenced.
 
         Args:
             **options: The options of `Limits`, such as `store`, `prefix` and `enabled`.
@@ -194,6 +194,7 @@ class Limits:
         self._layers, self._configuration = layers, configuration
         if configuration.in_store is not earlier.in_store:
             in_use.forget(earlier.in_store)
+        earlier.handed_out.reconfigure(configuration.handed_out.settings)
         if configuration.store is not None:
             self._had_store = configuration.store != MEMORY
         elif self._had_store and configuration.is_enabled:
@@ -230,8 +231,6 @@ class Configuration:
         self.is_enabled: bool = self.defaults.pop("enabled", True)
         self.is_open = is_open
         self.is_active = is_open and self.is_enabled
-        self._limiters: dict[object, SharedLimiter] = {}
-        self._concurrencies: dict[object, Concurrency] = {}
         self.store = self.defaults.get("store")
         self._in_memory: Owner = earlier._in_memory if earlier else Owner()
         self.in_store: Owner = (
@@ -241,6 +240,10 @@ class Configuration:
         probe = self._complete({"name": "group"})
         rule_of("1/day", IdleLimiters(probe), probe)
         self._validate_store(probe.get("store"))
+        settings = self.is_active and (self.prefix, Limiters(probe).options)
+        self.handed_out: HandedOut = (
+            earlier.handed_out if earlier and earlier.handed_out.settings == settings else HandedOut(settings)
+        )
 
     def rule_of(self, limit: Any, own: Options) -> Rule:
         if isinstance(limit, (Limiter, SharedLimiter, Concurrency)):
@@ -254,23 +257,18 @@ class Configuration:
         if not isinstance(policies, (str, Policy)):
             policies = Limiter(policies, max_identities=1).policies
         key = (policies, name, *own.items())
-        limiter = self._limiters.get(key)
+        limiter: SharedLimiter | None = self.handed_out.cache.get(key)
         if limiter is None:
-            factory = self._named_factory(name, own)
-            if len(self._limiters) >= MAX_CACHED_LIMITERS:
-                self._limiters.clear()
-            limiter = self._limiters.setdefault(key, cast(SharedLimiter, factory.make(policies)))
+            limiter = self.handed_out.add(key, cast(SharedLimiter, self._named_factory(name, own).make(policies)), name)
         return limiter
 
     def concurrency_of(self, name: str, own: dict[str, Any]) -> Concurrency:
         """Returns the original of a name's views, so that one task renews the leases of all plans."""
-        key = (name, *own.items())
-        jobs = self._concurrencies.get(key)
+        key = (Concurrency, name, *own.items())
+        jobs: Concurrency | None = self.handed_out.cache.get(key)
         if jobs is None:
             factory = self._named_factory(name, {"lockout_ms": None, **own})
-            if len(self._concurrencies) >= MAX_CACHED_LIMITERS:
-                self._concurrencies.clear()
-            jobs = self._concurrencies.setdefault(key, factory.make_concurrency(0))
+            jobs = self.handed_out.add(key, factory.make_concurrency(0), name)
         return jobs
 
     def _named_factory(self, name: str, own: dict[str, Any]) -> Limiters:
@@ -302,24 +300,27 @@ class GroupLimit(RateLimit):
     def __init__(self, group: Limits, limit: Any, options: Options) -> None:
         is_iterator = hasattr(limit, "__next__")
         self._group, self._limit, self._options = group, tuple(limit) if is_iterator else limit, options
-        self._sync_interface: str | None = None
+        self._requirements: dict[Callable[[Rule, str], None], str] = {}
         self.enabled = options.get("enabled", True)
         self._use(self._rule_in(group._configuration))
 
     def _rule_in(self, configuration: Configuration) -> Rule:
         rule = configuration.rule_of(self._limit, self._options)
-        if self._sync_interface:
-            rule.require_sync(self._sync_interface)
+        rule.of_group = rule.options.keys() - self._options.keys()
+        for requirement, where in list(self._requirements.items()):
+            requirement(rule, where)
         return rule
 
     @property
     def limiter(self) -> Any:
-        self._group._opened()
-        return super().limiter
+        configuration, limiter = self._group._opened(), super().limiter
+        if limiter is not None and limiter is not self._limit:
+            configuration.handed_out.track(limiter, self._options.get("name") or "")
+        return limiter
 
-    def need_plain_functions(self, where: str) -> None:
-        super().need_plain_functions(where)
-        self._sync_interface = where
+    def _require(self, requirement: Callable[[Rule, str], None], where: str) -> None:
+        super()._require(requirement, where)
+        self._requirements[requirement] = where
 
     def decide(
         self, request: Request, exchange: Exchange, is_default: bool = False

@@ -304,7 +304,11 @@ class RateLimit:
         Args:
             where: The name of the sync interface, for the error message.
         """
-        self._rule.require_sync(where)
+        self._require(Rule.require_sync, where)
+
+    def _require(self, requirement: Callable[[Rule, str], None], where: str) -> None:
+        """Validates the limit for the interface `where`. A group repeats that for each configuration."""
+        requirement(self._rule, where)
 
     def decide(
         self, request: Request, exchange: Exchange, is_default: bool = False

@@ -10,6 +10,7 @@ from ._function import run
 from ._held_body import holding, release
 from ._report import report_if_dropped
 from ._request import EnvironRequest
+from ._rule import Rule
 from ._targets import check_target
 from .exchange import NAME, Denial, Exchange, as_text
 from .limit import RateLimit
@@ -30,9 +31,7 @@ class WsgiMiddleware:
     def __init__(self, app: App, limit: RateLimit) -> None:
         check_target("wsgi", app)
         limit.need_plain_functions("WSGI")
-        for name in ("per_route", "override_defaults"):
-            if limit._rule.options.get(name):
-                raise TypeError(f"{name} needs routes, and WSGI has none. Use init_app, or the middleware for Django")
+        limit._require(require_no_routes, "WSGI")
         self.app = app
         self.limit = limit
         self._on_first_use: Callable[[], object] | None = report_if_dropped(self, "app = limit.wsgi(app)")
@@ -64,6 +63,12 @@ class WsgiMiddleware:
                 raise
             denial = exchange.deny_raised(raised, EnvironRequest(environ, environ))
             return respond(denial, environ, start_response)
+
+
+def require_no_routes(rule: Rule, where: str) -> None:
+    for name in ("per_route", "override_defaults"):
+        if rule.options.get(name):
+            raise TypeError(f"{name} needs routes, and {where} has none. Use init_app, or the middleware for Django")
 
 
 def add_headers(exchange: Exchange, start_response: StartResponse) -> StartResponse:

@@ -126,6 +126,58 @@ def test_the_last_configuration_wins_and_a_wrong_one_changes_nothing(name, redis
     assert passed(app) == 2
 
 
+def test_configure_rejects_an_option_that_wsgi_would_ignore():
+    limits = Limits()
+    _app = limits.limit("1/day", name="site").wsgi(flask.Flask("app"))
+    with pytest.raises(TypeError, match="per_route needs routes"):
+        limits.configure(per_route=True)
+
+
+KEEP = {
+    "limiter": lambda limits, _: limits.shared("1/day", name="kept"),
+    "view": lambda limits, _: limits.shared("1/day", name="kept").with_limits("2/day"),
+    "decorator": lambda limits, _: limits.shared("1/day", name="kept").limit()(lambda: None),
+    "concurrency": lambda limits, _: limits.limit(limits.concurrency(1, name="kept"), name="jobs"),
+    "attribute": lambda _, limit: limit.limiter,
+}
+
+
+@pytest.mark.parametrize("change", [{"enabled": False}, {"prefix": "new"}, {"on_store_error": "deny"}], ids=str)
+@pytest.mark.parametrize("kind", KEEP)
+def test_a_kept_limiter_is_reported_once_it_is_outdated(kind, change, caplog):
+    limits = Limits(store="memory://")
+    limit = limits.limit("1/day", name="kept")
+    _kept = KEEP[kind](limits, limit)
+    with warns(caplog):
+        limits.configure(store="memory://", methods=["POST"])
+    with warns(caplog, "not_configured"):
+        limits.configure(**change)
+    assert 'the limiter "kept"' in caplog.text
+
+
+def test_limiters_that_were_only_used_are_not_reported(redis, name, caplog):
+    limits = Limits(store=redis.url, prefix=name)
+    plans = [
+        lambda: limits.shared("9/day", name="mail").with_limits("5/day"),
+        lambda: limits.concurrency(1, name="jobs"),
+    ]
+    own = [limits.limit(limit, name="own") for limit in (*plans, "9/day", Limiter("9/day"))]
+    assert [call(app_of(limit)).status for limit in own] == [200] * 4
+    assert all(limit.limiter.allow("ada") for limit in own[2:])
+    with warns(caplog):
+        limits.configure(store="memory://")
+
+
+def test_the_own_options_of_a_plan_function_win_over_the_group(name):
+    limits = Limits(store="memory://", key=lambda: "group", cost=5)
+    plan = limits.limit("sliding 9/day", name=name, cost=2)
+    inner = limits.limit(lambda: plan, name="inner")
+    call(app_of(limits.limit(lambda: plan, name="plans", key=lambda: "own", cost=3)))
+    call(app_of(RateLimit(lambda: inner, key=lambda: "nested")))
+    call(app_of(Limits(store="memory://", key=lambda: "other group").limit(lambda: plan, name="plans")))
+    assert [plan.limiter.remaining(key) for key in ("own", "nested", "group")] == [7, 7, 7]
+
+
 def test_a_request_in_flight_finishes_on_its_old_limiter(name):
     limits = Limits(store="memory://", prefix="old")
     limit = limits.limit("sliding 9/day", name=name)
