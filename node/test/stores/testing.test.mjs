@@ -8,6 +8,7 @@ import { runInNewContext } from "node:vm";
 import { checkAll, consumeAll, Limiter, ManualClock, pacedFetch, shared } from "ratelimit-rs";
 import { clearLimits as clearMiddleware, rateLimit } from "ratelimit-rs/fetch";
 import { clearLimits, disableLimits, setClock } from "ratelimit-rs/testing";
+import { until } from "../programs.mjs";
 import { startRedis } from "../redis.mjs";
 
 setFlagsFromString("--expose-gc");
@@ -28,11 +29,11 @@ beforeEach(() => clearLimits(EVERYTHING));
 
 for (const [kind, create] of Object.entries({ ...kinds, Redis: inRedis })) {
   test(`${kind}: a disabled limiter allows every call and counts none`, async () => {
-    const limiter = create("1/day");
+    const limiter = create("sliding 1/day");
     const [outer, inner] = [disableLimits(EVERYTHING), disableLimits(EVERYTHING)];
     inner();
     inner();
-    for (const it of [limiter, limiter.withLimits("0/day")]) {
+    for (const it of [limiter, limiter.withLimits("sliding 0/day")]) {
       const parts = partsOf(it, new Limiter("1/day"));
       const calls = [it.block("ada", { ms: 9000 }), it.charge("ada", 9), it.check("ada", 9), it.peek("ada")];
       calls.push(it.consume("ada", FOREVER), checkAll(parts), consumeAll(parts, FOREVER));
@@ -68,11 +69,13 @@ for (const store of ["memory://", redis.url]) {
     };
     const handler = rateLimit(plan, { key: () => "ada" })(() => new Response());
     const status = async () => (await handler(new Request("http://localhost/"))).status;
+    const areCollected = () => {
+      gc();
+      return returned.every((it) => it.deref() === undefined);
+    };
     for (const isFinalized of [false, true, false]) {
       assert.deepEqual([await status(), await status()], [200, 429]);
-      await nextTurn();
-      gc();
-      assert.ok(returned.every((it) => it.deref() === undefined));
+      await until(nextTurn, areCollected);
       if (isFinalized) await nextTurn();
       await clearLimits();
     }

@@ -15,10 +15,17 @@ from django.test import override_settings
 from django.urls import path
 from interfaces import INTERFACES, Request, call, django_site, passed, warns
 
-from ratelimit import Limiter, check_all, shared
+from ratelimit import Limiter, ManualClock, check_all, shared
 from ratelimit.testing import clear_limits
 from ratelimit.web import Limits, RateLimit, by_header, exempt
+from ratelimit.web._limiters import in_use
 from ratelimit.web.django import limits as of_django
+
+
+@pytest.fixture(autouse=True)
+def isolated():
+    # Until they are collected, other tests' limits would make `clear_limits` call stores that are gone.
+    in_use.clear()
 
 
 @pytest.fixture
@@ -84,7 +91,6 @@ def test_a_group_without_a_store_warns_once_at_first_use(name, caplog):
         limits = Limits()
         app = app_of(limits.limit("sliding 2/day", name=name))
         clear_limits()
-        caplog.clear()
     with warns(caplog, "not_configured"):
         assert (passed(app), limits.shared("sliding 2/day", name=name).remaining("192.0.2.1")) == (2, 0)
 
@@ -189,7 +195,7 @@ def test_a_request_in_flight_finishes_on_its_old_limiter(name):
 def test_configure_sets_the_cap_and_takes_a_function_as_the_store(name):
     limits, keys = Limits(prefix="app"), []
     limit = limits.limit("9/day", name=name)
-    limits.configure(max_identities=1)
+    limits.configure(max_identities=1, clock=ManualClock())
     assert [limit.limiter.check(key).kind for key in "ab"] == ["allowed", "saturated"]
     limits.configure(store=lambda key, *_: keys.append(key) or 1)
     assert limit.limiter.allow("ada")

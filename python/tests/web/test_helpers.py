@@ -15,9 +15,8 @@ from freezegun import freeze_time
 
 import ratelimit
 from ratelimit import Limiter, ManualClock, SharedLimiter, _in_use, check_all, consume_all, shared
-from ratelimit._disabled import always_allowing
 from ratelimit.testing import clear_limits, limits_off, use_clock
-from ratelimit.web import RateLimit
+from ratelimit.web import Limits, RateLimit
 from ratelimit.web._limiters import in_use
 
 HOURLY = "sliding 1/hour"
@@ -38,8 +37,8 @@ def isolated() -> None:
     clear_limits(everything=True)
 
 
-def assert_allows_everything(limiter: Limiter | SharedLimiter) -> None:
-    for it in (limiter, limiter.with_limits("0/day")):
+def assert_allows_everything(limiter: Limiter | SharedLimiter, closed: str = "sliding 0/hour") -> None:
+    for it in (limiter, limiter.with_limits(closed)):
         assert it.block("ada", seconds=60)
         assert it.charge("ada", 9)
         assert it.allow("ada")
@@ -60,17 +59,16 @@ def assert_allows_everything(limiter: Limiter | SharedLimiter) -> None:
             it.check("ada", 0)
 
 
-def test_a_disabled_copy_leaves_its_original_alone() -> None:
-    original = in_memory("1/day")
-    copy = always_allowing(original)
-    assert (copy.name, copy.policies, copy.remaining("ada")) == (original.name, original.policies, 1)
-    assert_allows_everything(copy)
+def test_the_limiter_of_a_disabled_group_leaves_the_counters_alone() -> None:
+    original, disabled = in_memory(HOURLY), Limits(enabled=False).shared(HOURLY, name="helpers")
+    assert (disabled.policies, disabled.remaining("ada")) == (original.policies, 1)
+    assert_allows_everything(disabled)
     assert [original.allow("ada"), original.allow("ada")] == [True, False]
 
 
 @both_kinds
 def test_everything_is_disabled_only_on_request(create: Create) -> None:
-    limiter = create("1/day")
+    limiter = create(HOURLY)
     with limits_off(everything=True):
         with limits_off(everything=True):
             pass
@@ -87,7 +85,7 @@ def test_a_disabled_limiter_reaches_no_store() -> None:
     calls: list[object] = []
     limiter = shared("1/day", name="off", store=lambda *args: calls.append(args), on_store_error="deny")
     with limits_off(everything=True):
-        assert_allows_everything(limiter)
+        assert_allows_everything(limiter, "0/day")
     assert not calls
 
 
