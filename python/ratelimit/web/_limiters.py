@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from typing import Any, TypeAlias
 
 from .._concurrency import Concurrency
-from .._disabled import always_allowing
+from .._handle import Handle
 from .._in_use import InUse, Owner
 from .._limiter import Limiter
 from .._ratelimit import DEFAULT_MAX_IDENTITIES, Policy, _expect_several_policies
@@ -83,7 +83,7 @@ class IdleLimiters(Limiters):
     def make(self, policies: Policies, suffix: str = "") -> AnyLimiter:
         # The first limiter of a name sets `max_identities` for good, so this one must not have the real name.
         name = f"{self._name}{suffix} (off)"
-        return always_allowing(shared(policies, name=name, **self._in_memory()))
+        return Handle.__new__(SharedLimiter, shared(policies, name=name, **self._in_memory())._disabled(), {})
 
     def make_concurrency(self, limit: int) -> Concurrency:
         jobs = Concurrency(limit, name=f"{self._name} (off)", **self._in_memory())
