@@ -1,6 +1,7 @@
 //! A held place, and its release.
 
 use super::Places;
+use super::ledger::RowId;
 use super::renewal::{Schedule, next_renewal_ms};
 use crate::decision::{DecidedBy, Decision};
 use crate::driver::{Call, Step, Work};
@@ -13,8 +14,7 @@ use core::{fmt, mem};
 /// A held place. Dropping it starts the release. In the child of a fork it does nothing.
 pub struct Lease {
     places: Arc<Places>,
-    key: OwnedKey,
-    epoch: u64,
+    row: RowId,
     decision: Decision,
     /// `None` if the store needs no grants.
     claim: Option<Arc<Claim>>,
@@ -26,7 +26,7 @@ pub(super) struct Claim {
     pub(super) places: Arc<Places>,
     pub(super) key: OwnedKey,
     pub(super) id: u64,
-    epoch: u64,
+    row: RowId,
     sent_ms: u64,
     /// Locked before a schedule, and never during a request, which can run the user's warning callback.
     pub(super) state: Lock<ClaimState>,
@@ -46,7 +46,7 @@ pub(super) struct ClaimState {
 
 impl Claim {
     pub(super) fn is_valid(&self) -> bool {
-        self.epoch == self.places.ledger.epoch()
+        self.places.ledger.contains(self.row)
     }
 }
 
@@ -54,7 +54,7 @@ impl Lease {
     pub(super) fn new(
         places: &Arc<Places>,
         key: KeyRef<'_>,
-        epoch: u64,
+        row: RowId,
         decision: Decision,
         grant: Option<Decision>,
         sent_ms: u64,
@@ -62,10 +62,10 @@ impl Lease {
         let claim = (!places.needs_no_grants()).then(|| {
             let due_ms = sent_ms + next_renewal_ms(places.lease_ms, grant.is_some());
             let state = Lock::new(ClaimState { grant, due_ms, ..ClaimState::default() });
-            let (_, id) = places.ledger.next_turn(0);
-            Arc::new(Claim { places: Arc::clone(places), key: OwnedKey::new(key), id, epoch, sent_ms, state })
+            let id = places.ledger.next_arrival();
+            Arc::new(Claim { places: Arc::clone(places), key: OwnedKey::new(key), id, row, sent_ms, state })
         });
-        Lease { places: Arc::clone(places), key: OwnedKey::new(key), epoch, decision, claim, is_released: false }
+        Lease { places: Arc::clone(places), row, decision, claim, is_released: false }
     }
 
     pub fn decision(&self) -> &Decision {
@@ -108,10 +108,10 @@ impl Lease {
             && self.decision.remaining == 0
             && self.decision.decided_by == DecidedBy::Store
         {
-            self.places.yield_place(self.key.as_key(), claim.sent_ms);
+            self.places.yield_place(self.row, claim.sent_ms);
         }
         let call = self.claim.take().map_or(Call::done(()), Release::start);
-        self.places.ledger.remove(self.key.as_key(), self.epoch);
+        self.places.ledger.remove(self.row);
         call
     }
 }

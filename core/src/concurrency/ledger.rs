@@ -1,18 +1,23 @@
 //! The leases and waiters that one process has in a limit. All its handles share them.
 
+use super::line::{Line, Position};
 use crate::decision::Kind;
 use crate::hash::Seed;
 use crate::key::{AsKey, KeyRef, OwnedKey};
-use crate::queue::error::WaitError;
 use crate::sync::{AtomicU64, Lock, Ordering};
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::iter::successors;
 use core::task::Waker;
 use hashbrown::HashTable;
 
-/// A waiter's limit and its number of arrival. Each limit has its own queue, so that a low one holds up no higher one.
+/// A waiter's limit and its number of arrival.
 pub(super) type Turn = (u32, u64);
+
+/// Finds a lease's row without its key. It finds none once the lease is invalid.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct RowId {
+    hash: u64,
+    serial: u64,
+}
 
 #[derive(Default)]
 pub(super) struct Ledger {
@@ -33,33 +38,26 @@ struct State {
 #[derive(Default)]
 struct Totals {
     keys: u64,
-    waiters: u32,
-    /// Leases of an earlier epoch are invalid.
-    epoch: u64,
+    waiters: usize,
+    serials: u64,
 }
 
+/// It only stays while it has a lease or a waiter.
 struct Row {
+    id: RowId,
     key: OwnedKey,
     held: u32,
-    waiters: BTreeMap<Turn, Waiter>,
-}
-
-struct Waiter {
-    waker: Waker,
-    /// The free places that the waiter before it has left, since its last poll.
-    room: u32,
+    /// Each with its limit. None is empty.
+    lines: Vec<(u32, Line)>,
 }
 
 impl Row {
-    fn has_waiter_before(&self, turn: Turn) -> bool {
-        !self.waiters.is_empty() && self.waiters.range((turn.0, 0)..turn).next().is_some()
+    fn line(&self, limit: u32) -> Option<&Line> {
+        self.lines.iter().find(|(own, _)| *own == limit).map(|(_, line)| line)
     }
 
-    /// Returns the first waiter of each limit.
-    fn first_waiters(&self) -> Vec<Waker> {
-        successors(self.waiters.first_key_value(), |((limit, _), _)| self.waiters.range((limit + 1, 0)..).next())
-            .map(|(_, waiter)| waiter.waker.clone())
-            .collect()
+    fn is_unused(&self) -> bool {
+        self.held == 0 && self.lines.is_empty()
     }
 }
 
@@ -69,106 +67,107 @@ impl Ledger {
         key.bytes().chunks(8).fold(key.bytes().len() as u64, |hash, chunk| self.seed.hash(&[hash, word(chunk)]))
     }
 
-    /// Runs a function on a key's row, which only stays while it has a lease or a waiter.
-    fn with<T>(&self, key: KeyRef<'_>, run: impl FnOnce(&mut Row, &mut Totals) -> T) -> T {
+    fn read<T>(&self, key: KeyRef<'_>, run: impl FnOnce(Option<&Row>) -> T) -> T {
+        let hash = self.hash(key);
+        run(self.state.lock().rows.find(hash, |row| row.key.as_key() == key))
+    }
+
+    fn write<T>(&self, key: KeyRef<'_>, run: impl FnOnce(&mut Row, &mut Totals) -> T) -> T {
         let hash = self.hash(key);
         let State { rows, totals, .. } = &mut *self.state.lock();
-        let mut entry = rows
-            .entry(hash, |row| row.key.as_key() == key, |row| self.hash(row.key.as_key()))
-            .or_insert_with(|| Row { key: OwnedKey::new(key), held: 0, waiters: BTreeMap::new() });
+        let mut entry = rows.entry(hash, |row| row.key.as_key() == key, |row| row.id.hash).or_insert_with(|| {
+            totals.serials += 1;
+            Row { id: RowId { hash, serial: totals.serials }, key: OwnedKey::new(key), held: 0, lines: Vec::new() }
+        });
         let result = run(entry.get_mut(), totals);
-        if entry.get().held == 0 && entry.get().waiters.is_empty() {
+        if entry.get().is_unused() {
             entry.remove();
         }
         result
     }
 
     pub(super) fn held(&self, key: KeyRef<'_>) -> u32 {
-        self.with(key, |row, _| row.held)
+        self.read(key, |row| row.map_or(0, |row| row.held))
     }
 
-    /// Records a lease, and returns its epoch and the key's leases. With a `turn`, it decides whether there is room.
-    pub(super) fn add(&self, key: KeyRef<'_>, turn: Option<Turn>, max_keys: u64) -> Result<(u64, u32), Kind> {
-        self.with(key, |row, totals| match turn {
-            Some(turn) if row.held >= turn.0 || row.has_waiter_before(turn) => Err(Kind::Denied),
+    /// Records a lease, and returns its row and the key's leases. With a `turn`, it decides whether there is room.
+    pub(super) fn add(&self, key: KeyRef<'_>, turn: Option<Turn>, max_keys: u64) -> Result<(RowId, u32), Kind> {
+        self.write(key, |row, totals| match turn {
+            Some((limit, _)) if row.held >= limit => Err(Kind::Denied),
+            Some((limit, arrival)) if row.line(limit).is_some_and(|line| !line.is_first(arrival)) => Err(Kind::Denied),
             Some(_) if row.held == 0 && totals.keys >= max_keys => Err(Kind::Saturated),
             _ => {
                 totals.keys += u64::from(row.held == 0);
                 row.held += 1;
-                Ok((totals.epoch, row.held))
+                Ok((row.id, row.held))
             }
         })
     }
 
-    pub(super) fn remove(&self, key: KeyRef<'_>, epoch: u64) {
-        let first = self.with(key, |row, totals| {
-            if epoch == totals.epoch {
-                row.held -= 1;
-                totals.keys -= u64::from(row.held == 0);
-            }
-            row.first_waiters()
-        });
-        first.into_iter().for_each(Waker::wake);
+    pub(super) fn remove(&self, id: RowId) {
+        let mut state = self.state.lock();
+        let State { rows, totals, .. } = &mut *state;
+        let Ok(mut entry) = rows.find_entry(id.hash, |row| row.id == id) else { return };
+        let row = entry.get_mut();
+        row.held -= 1;
+        totals.keys -= u64::from(row.held == 0);
+        if row.is_unused() {
+            entry.remove();
+        } else if !row.lines.is_empty() {
+            let front: Vec<_> = row.lines.iter().flat_map(|(_, line)| line.front()).collect();
+            drop(state);
+            front.into_iter().for_each(Waker::wake);
+        }
     }
 
-    pub(super) fn epoch(&self) -> u64 {
-        self.state.lock().totals.epoch
+    pub(super) fn contains(&self, id: RowId) -> bool {
+        self.state.lock().rows.find(id.hash, |row| row.id == id).is_some()
     }
 
     pub(super) fn invalidate(&self) {
         let mut state = self.state.lock();
-        (state.totals.epoch, state.totals.keys) = (state.totals.epoch + 1, 0);
-        state.rows.retain(|row| {
-            row.held = 0;
-            !row.waiters.is_empty()
+        let State { rows, totals, .. } = &mut *state;
+        totals.keys = 0;
+        rows.retain(|row| {
+            totals.serials += 1;
+            (row.held, row.id.serial) = (0, totals.serials);
+            row.lines.iter_mut().for_each(|(_, line)| line.grants.clear());
+            !row.is_unused()
         });
         drop(state);
         self.wake_all();
     }
 
-    pub(super) fn next_turn(&self, limit: u32) -> Turn {
-        (limit, self.arrivals.fetch_add(1, Ordering::Relaxed))
+    pub(super) fn next_arrival(&self) -> u64 {
+        self.arrivals.fetch_add(1, Ordering::Relaxed)
     }
 
-    pub(super) fn is_first(&self, key: KeyRef<'_>, turn: Turn) -> bool {
-        self.with(key, |row, _| !row.has_waiter_before(turn))
+    pub(super) fn position(&self, key: KeyRef<'_>, (limit, arrival): Turn) -> Position {
+        let alone = Position { is_first: true, is_next: true, has_grant: false };
+        self.read(key, |row| row.and_then(|row| row.line(limit)).map_or(alone, |line| line.position(arrival)))
     }
 
-    /// Adds a waiter, or replaces its waker. Returns the room that it was left.
-    pub(super) fn join(&self, key: KeyRef<'_>, turn: Turn, waker: &Waker, max_waiters: u32) -> Result<u32, WaitError> {
-        // Dropping a waker may run any code, so that happens without the lock.
-        let replaced = self.with(key, |row, totals| {
-            let is_new = !row.waiters.contains_key(&turn);
-            if is_new && totals.waiters >= max_waiters {
-                return Err(WaitError::TooManyWaiters { max_waiters });
-            }
-            totals.waiters += u32::from(is_new);
-            Ok(row.waiters.insert(turn, Waiter { waker: waker.clone(), room: 0 }))
-        })?;
-        Ok(replaced.map_or(0, |waiter| waiter.room))
-    }
-
-    /// Removes a waiter, and tells the next one of its limit that the store has `room` free places.
-    pub(super) fn leave(&self, key: KeyRef<'_>, turn: Turn, room: u32) {
-        let (_own, next) = self.with(key, |row, totals| {
-            let own = row.waiters.remove(&turn);
-            totals.waiters -= u32::from(own.is_some());
-            if let Some((_, next)) = row.waiters.range_mut(turn..(turn.0 + 1, 0)).next() {
-                next.room = next.room.max(room);
-            }
-            (own, row.first_waiters())
-        });
-        next.into_iter().for_each(Waker::wake);
+    /// Runs a function on a line and the number of waiters in all lines. It holds the lock, so it must neither wake nor
+    /// drop a waker, which may run any code.
+    pub(super) fn with_line<T>(&self, key: KeyRef<'_>, limit: u32, run: impl FnOnce(&mut Line, usize) -> T) -> T {
+        self.write(key, |Row { lines, .. }, totals| {
+            let index = lines.iter().position(|(own, _)| *own == limit);
+            let mut line = index.map(|index| lines.swap_remove(index).1).unwrap_or_default();
+            let (others, result) = (totals.waiters - line.len(), run(&mut line, totals.waiters));
+            totals.waiters = others + line.len();
+            lines.extend((line.len() > 0).then_some((limit, line)));
+            result
+        })
     }
 
     pub(super) fn wake_all(&self) {
         let all: Vec<_> =
-            self.state.lock().rows.iter().flat_map(|row| row.waiters.values()).map(|it| it.waker.clone()).collect();
+            self.state.lock().rows.iter().flat_map(|row| &row.lines).flat_map(|(_, line)| line.wakers()).collect();
         all.into_iter().for_each(Waker::wake);
     }
 
-    pub(super) fn yield_until(&self, key: KeyRef<'_>, until_ms: u64) {
-        self.state.lock().yielded = (self.hash(key), until_ms);
+    pub(super) fn yield_until(&self, row: RowId, until_ms: u64) {
+        self.state.lock().yielded = (row.hash, until_ms);
     }
 
     pub(super) fn yields_until_ms(&self, key: KeyRef<'_>) -> u64 {

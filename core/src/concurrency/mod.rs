@@ -2,7 +2,7 @@
 //!
 //! A lease is a grant in a sliding window of `lease_ms`, so those of a crashed process expire. The limit is a view of one
 //! wide limiter, so changing it keeps the leases. `acquire` takes a grant, `renewal` replaces it before it expires, and
-//! `lease` rolls it back. The `ledger` has this process's leases and waiters.
+//! `lease` rolls it back. The `ledger` has this process's leases, and a `line` of waiters for each key and limit.
 //!
 //! This module is for bindings, and no part of the released interface. It does no I/O and starts no timer: whatever takes
 //! time is a [`Call`].
@@ -12,6 +12,7 @@
 mod acquire;
 mod lease;
 mod ledger;
+mod line;
 mod ranges;
 mod renewal;
 

@@ -14,6 +14,7 @@ fn simulate(seed: u64) {
     let count = if is_in_memory { 1 } else { 3 };
     let mut world = World::new(seed, count, is_in_memory);
     world.renews_alone = world.random.one_in(3);
+    world.reorders = seed % 2 == 1;
     let limits = world.random.pick(&[[1, 1], [3, 3], [2, 5]]);
     let (call_ticks, fault_ticks) = (world.random.pick(&[8, 40]), world.random.pick(&[300, 1_500]));
     for _ in 0..1_500 {
@@ -93,6 +94,37 @@ fn a_queue_drains_although_calls_arrive_faster_than_round_trips() {
     world.acquire(0, 50, 0, 50);
     world.run_for(20);
     assert_eq!(world.processes[0].granted, 252);
+}
+
+#[test]
+fn waiters_that_check_together_are_served_in_order() {
+    for seed in 0..variable("LEASE_SEEDS").unwrap_or(20) {
+        let mut world = World::new(seed, 3, false);
+        world.reorders = seed % 2 == 1;
+        for call in 0..150 {
+            let timeout_ms = world.random.pick(&[300, 60_000, 60_000]);
+            world.acquire(call % 3, 12, timeout_ms, 60);
+        }
+        for tick in 0..300 {
+            world.tick();
+            if world.random.one_in(3) {
+                world.cancel(tick % 3);
+                world.acquire(tick % 3, 12, 60_000, 60);
+            }
+        }
+        world.run_for(1_000);
+        assert_eq!(world.used(), 0, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_call_that_does_not_wait_takes_no_place_from_a_waiter() {
+    let mut world = World::new(0, 1, false);
+    (0..2).for_each(|_| world.acquire(0, 1, 60_000, 60_000));
+    world.run_for(100);
+    world.processes[0].holders.clear();
+    let mut call = Driven::new(world.processes[0].places.acquire(KEY, Some(Duration::ZERO)));
+    assert!(matches!(call.run(0), Some(Ok(Err(_)))));
 }
 
 #[test]

@@ -25,6 +25,8 @@ struct Waiter {
     began_ms: u64,
     timeout_ms: u64,
     hold_ms: u64,
+    /// From when it is certain to be in line. Before that, its first check may be in flight.
+    waits_from_ms: u64,
     /// When it last had a reason to wait.
     excused_ms: u64,
 }
@@ -39,6 +41,7 @@ pub(super) struct Process {
     waiters: Vec<Waiter>,
     /// Each reply with the time of its arrival.
     replies: Vec<(Delivery, u64)>,
+    last_reply_ms: u64,
     latency_ms: u64,
     stall_ends_ms: u64,
     outage_ends_ms: u64,
@@ -52,6 +55,8 @@ pub(super) struct World {
     pub(super) random: Random,
     pub(super) processes: Vec<Process>,
     pub(super) renews_alone: bool,
+    /// Whether requests and replies overtake each other, as in a connection pool.
+    pub(super) reorders: bool,
     is_in_memory: bool,
     on_failure: OnFailure,
     store: Arc<Limiter>,
@@ -72,6 +77,7 @@ impl World {
             random,
             processes: Vec::new(),
             renews_alone: false,
+            reorders: false,
             is_in_memory,
             on_failure,
             store,
@@ -100,6 +106,7 @@ impl World {
             granted: 0,
             waiters,
             replies,
+            last_reply_ms: 0,
             latency_ms: 0,
             stall_ends_ms: 0,
             outage_ends_ms: 0,
@@ -111,14 +118,17 @@ impl World {
     pub(super) fn acquire(&mut self, index: usize, limit: u32, timeout_ms: u64, hold_ms: u64) {
         let (process, began_ms) = (&mut self.processes[index], self.clock.now_ms());
         if began_ms >= process.stall_ends_ms {
+            let sent = process.link.lock().unwrap().sent;
             let call =
                 process.places.with_limit(limit.into()).unwrap().acquire(KEY, Some(Duration::from_millis(timeout_ms)));
+            let has_sent = process.link.lock().unwrap().sent > sent;
             process.waiters.push(Waiter {
                 call: Driven::new(call),
                 limit,
                 began_ms,
                 timeout_ms,
                 hold_ms,
+                waits_from_ms: began_ms + u64::from(has_sent) * (2 + u64::from(self.reorders)) * TICK_MS,
                 excused_ms: began_ms,
             });
             self.run_waiter(index, self.processes[index].waiters.len() - 1);
@@ -191,11 +201,11 @@ impl World {
         self.processes.iter().map(count).sum()
     }
 
-    /// Counts the leases that the store granted later in the same tick under a higher limit, but that arrived first.
+    /// Counts the leases that the store granted later under a higher limit, but that arrived first.
     fn granted_after(&self, lease: &Lease) -> usize {
         let own = lease.decision();
         let others = self.processes.iter().flat_map(|process| &process.holders).map(|(other, _)| other.decision());
-        others.filter(|other| other.at_ms == own.at_ms && other.limit - other.remaining > own.limit).count()
+        others.filter(|other| other.at_ms >= own.at_ms && other.limit > own.limit).count()
     }
 
     pub(super) fn run_for(&mut self, ms: u64) {
@@ -210,7 +220,11 @@ impl World {
         (0..count).for_each(|offset| self.run_process((first + offset) % count));
 
         let (used, is_calm) = (self.used(), now_ms > self.orphans_until_ms);
-        let explained = |it: &Process| it.holders.len() + it.replies.len() + it.link.lock().unwrap().requests.len();
+        let explained = |it: &Process| {
+            // A grant stays in the line until the first waiter has its reply and is polled.
+            let in_line = if now_ms <= it.last_reply_ms { it.waiters.len().saturating_sub(1) } else { 0 };
+            it.holders.len() + in_line + it.replies.len() + it.link.lock().unwrap().requests.len()
+        };
         assert!(used >= self.certain(), "a live lease is not counted at {now_ms}");
         assert!(!is_calm || used <= self.processes.iter().map(explained).sum(), "a place is lost at {now_ms}");
         let max_pause_ms = if self.is_in_memory { TICK_MS } else { 500 + 6 * TICK_MS };
@@ -236,12 +250,16 @@ impl World {
         if link.outage.is_some() {
             process.probe_ends_ms = None;
         } else if !link.requests.is_empty() {
-            process.probe_ends_ms.get_or_insert(now_ms + TICK_MS);
+            process.probe_ends_ms.get_or_insert(now_ms + (1 + u64::from(self.reorders)) * TICK_MS);
         }
         if link.outage != Some(Outage::Timeouts) {
-            process
-                .replies
-                .extend(link.requests.drain(..).map(|execute| (execute(self.store_ms), now_ms + process.latency_ms)));
+            while !link.requests.is_empty() {
+                let mut jitter = |bound| if self.reorders { self.random.index(bound) } else { 0 };
+                let (next, ticks) = (jitter(link.requests.len()), 1 + jitter(2) as u64);
+                let arrives_ms = now_ms + process.latency_ms.max(ticks * TICK_MS);
+                process.replies.push((link.requests.remove(next)(self.store_ms), arrives_ms));
+                process.last_reply_ms = process.last_reply_ms.max(arrives_ms);
+            }
         }
         process.background.extend(link.spawned.drain(..).map(|task| Driven::new(Call::of_task(task))));
         drop(link);
@@ -295,11 +313,13 @@ impl World {
         );
         if is_probing && lease.decision().degraded {
             // The store counts this lease from its first renewal.
-            process.in_doubt.end = process.in_doubt.end.max(now_ms + LEASE_MS / 20 + 2 * TICK_MS);
+            process.in_doubt.end = process.in_doubt.end.max(now_ms + LEASE_MS / 20 + 3 * TICK_MS);
         }
-        // Calls whose first checks overlap have no order.
-        let overtakes = ahead.is_some_and(|other| other.began_ms + 2 * TICK_MS <= began_ms);
-        assert!(!(is_healthy && overtakes), "a waiter is overtaken at {now_ms}");
+        // A call with a timeout of 0 never joins the line, so it can use a place that the store had to spare.
+        let has_turn = timeout_ms > 0 || self.is_in_memory;
+        let is_overtaken = |other: &Waiter| other.limit == limit && other.waits_from_ms <= now_ms;
+        let overtakes = has_turn && !lease.decision().degraded && process.waiters[..position].iter().any(is_overtaken);
+        assert!(!(now_ms >= process.in_doubt.end && overtakes), "a waiter is overtaken at {now_ms}");
         process.background.extend(if self.renews_alone { lease.renew_alone() } else { lease.renew() }.map(Driven::new));
         process.holders.push((lease, now_ms + hold_ms));
         process.granted += 1;
