@@ -109,8 +109,6 @@ impl<'a> Chosen<'a> {
         match (self.member(), other.member(), self, other) {
             (Some(own), Some(its), ..) => own.shares_counts_with(&its),
             (.., Chosen::Shared(own), Chosen::Shared(its)) => own.has_same_origin(its),
-            #[cfg(feature = "shared")]
-            (.., Chosen::Concurrency(own), Chosen::Concurrency(its)) => Arc::ptr_eq(&own.0, &its.0),
             _ => false,
         }
     }
@@ -120,7 +118,7 @@ impl<'a> Chosen<'a> {
             Chosen::Memory(limited) => Some(limited.member()),
             Chosen::Shared(limited) => limited.member(),
             #[cfg(feature = "shared")]
-            Chosen::Concurrency(limited) => limited.member(),
+            Chosen::Concurrency(limited) => Some(limited.0.jobs.handle().member()),
         }
     }
 }

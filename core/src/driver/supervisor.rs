@@ -112,9 +112,13 @@ impl Supervisor {
     pub fn shares_counts_with(&self, other: &Supervisor) -> bool {
         let (own, its) = (self.original(), other.original());
         let is_same_limit = own.name() == its.name() && own.policies() == its.policies();
-        // Two clients or functions of the user can have the same description.
-        Arc::ptr_eq(&own.limit, &its.limit)
-            || (is_same_limit && !own.is_remote() && own.backend.describe() == its.backend.describe())
+        // Two clients or functions of the user can have the same description, and so do all tables in memory.
+        let is_same_store = || match own.transport.can_fail_directly() {
+            true => own.backend.describe() == its.backend.describe(),
+            // A disabled limit has no table, and is identified by its name.
+            false => own.backend.own_queue().is_none(),
+        };
+        Arc::ptr_eq(&own.limit, &its.limit) || (is_same_limit && !own.is_remote() && is_same_store())
     }
 
     #[inline]

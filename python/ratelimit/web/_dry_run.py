@@ -55,9 +55,6 @@ def warn_of_shared_counters(charges: list[Charge]) -> None:
 
 
 def has_same_counter(one: Charge, other: Charge) -> bool:
-    # Concurrency limits without a store are separate, even if they have one name.
-    if one.limiter is not other.limiter and any(it.lease and not it.lease._jobs._has_store for it in (one, other)):
-        return False
     return one.limiter._shares_counters(other.limiter) and as_text(one.key) == as_text(other.key)
 
 

@@ -2,7 +2,6 @@
 
 use ratelimit_any::{Concurrency, OpenError};
 use ratelimit_core::Error;
-use ratelimit_core::driver::{Member, Transport};
 use ratelimit_core::http::{Terms, TermsOptions};
 use std::sync::Arc;
 
@@ -38,11 +37,5 @@ impl ConcurrencyLimited {
     /// If the limit is above 1,000.
     pub fn with_limit(&self, limit: u64) -> Result<ConcurrencyLimited, OpenError> {
         Ok(ConcurrencyLimited::new(self.0.jobs.with_limit(limit)?, &self.0.options)?)
-    }
-
-    /// Returns what identifies the leases in a shared store. In memory, separate limits can have the same name.
-    pub(crate) fn member(&self) -> Option<Member> {
-        let member = self.0.jobs.handle().member();
-        matches!(&member, Member::Stored(store) if store.backend().transport() != Transport::Memory).then_some(member)
     }
 }
