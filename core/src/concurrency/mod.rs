@@ -4,8 +4,8 @@
 //! wide limiter, so changing it keeps the leases. `acquire` takes a grant, `renewal` replaces it before it expires, and
 //! `lease` rolls it back. The `ledger` has this process's leases, and a `line` of waiters for each key and limit.
 //!
-//! This module is for bindings, and no part of the released interface. It does no I/O and starts no timer: whatever takes
-//! time is a [`Call`].
+//! This module is for bindings, and no part of the released interface. It does no I/O: whatever takes time is a
+//! [`Call`], or a background task of the store.
 
 #![cfg_attr(not(feature = "std"), allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
 
@@ -23,7 +23,8 @@ pub use ranges::{DEFAULT_LEASE_MS, LEASE_MS, LIMIT, Range, lease_ms_of, wide_pol
 use crate::clock::Clock;
 use crate::decision::Decision;
 use crate::driver::{Call, CallError, Operation, Reply, Step, StoreCheck, Supervisor, Transport, Work};
-use crate::key::KeyRef;
+use crate::key::{AsKey, KeyRef, OwnedKey};
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
@@ -31,6 +32,9 @@ use core::task::Waker;
 use ledger::Ledger;
 use ranges::{WIDE_LIMIT, policy};
 use renewal::Schedule;
+
+/// How often a postponed rollback looks at the circuit breaker.
+const POSTPONE_MS: u64 = 100;
 
 /// A concurrency limit in one process. The child of a fork needs a new one.
 #[derive(Clone)]
@@ -145,9 +149,25 @@ impl Places {
         self.test_clock().map_or(Some(wait_ms), |clock| clock.timer_ms(wait_ms))
     }
 
-    /// Unlike a refund, a rollback is sent even while the circuit breaker is open. Dropping it does not cancel it.
+    /// Frees a grant. Dropping the call does not cancel that.
+    ///
+    /// A rollback is sent only once, because a second one could free another grant of the same millisecond. So it is
+    /// postponed while the store is known to be down.
     fn roll_back(&self, key: KeyRef<'_>, grant: Option<Decision>) -> Call<()> {
-        grant.map_or(Call::done(()), |grant| self.wide.roll_back(key, grant, None, i64::MAX).map(drop))
+        let Some(grant) = grant else { return Call::done(()) };
+        // A test clock is user code, which must not run on the store's threads.
+        if self.test_clock().is_some() || !self.wide.awaits_probe(key) {
+            return self.wide.roll_back(key, grant, None, i64::MAX).map(drop);
+        }
+        let (wide, key) = (Arc::clone(&self.wide), OwnedKey::new(key));
+        let postponed = async move {
+            while !wide.is_closed() && wide.awaits_probe(key.as_key()) {
+                wide.backend().sleep(POSTPONE_MS).await;
+            }
+            drop(wide.roll_back(key.as_key(), grant, None, i64::MAX));
+        };
+        self.wide.backend().spawn(Box::pin(postponed), self.lease_ms);
+        Call::done(())
     }
 }
 

@@ -50,6 +50,13 @@ impl Supervisor {
             .map(|outcome| outcome.failure.map_or_else(|| Ok(outcome.reply.decision()), Err))
     }
 
+    /// Returns whether the circuit breaker of a key is open, and has a background probe that will close it.
+    pub(crate) fn awaits_probe(&self, key: KeyRef<'_>) -> bool {
+        let breaker = self.transport.has_connections().then(|| Breaker::new(self, Some(key), None));
+        let open = breaker.filter(|breaker| breaker.is_open(self.settings.deadline_ms, self.steady_ms()));
+        open.inspect(|breaker| breaker.probe_if_open(self, Some(key))).is_some()
+    }
+
     /// Warns of a failed [`check_in_store`](Supervisor::check_in_store), and returns who decides instead.
     pub(crate) fn report_failure(self: &Arc<Self>, key: KeyRef<'_>, failure: &Failure) -> OnFailure {
         let check = Operation::Decide { key, cost: 1, take: true };

@@ -6,6 +6,7 @@ use ratelimit_any::{
     AcquireError, CallError, Concurrency, DecidedBy, Decision, Increment, OnStoreError, Options, WaitError,
 };
 use ratelimit_core::ManualClock;
+use ratelimit_testkit::{free_port, redis::Server};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::thread;
@@ -26,10 +27,12 @@ fn denial(jobs: &Concurrency) -> Decision {
 for_stores!(leases_conform: memory, folder, redis, cluster, postgres);
 fn leases_conform(kind: Kind) {
     let store = Store::start(kind);
-    handles_and_views_share_leases(&store.options());
-    waiting_is_fifo_and_can_be_cancelled(&store.options());
-    threads_never_exceed_the_limit(&store.options());
-    clearing_invalidates_leases(&store.options());
+    // On a busy machine, the default deadline would let the local fallback decide.
+    let options = || store.options().deadline(MINUTE);
+    handles_and_views_share_leases(&options());
+    waiting_is_fifo_and_can_be_cancelled(&options());
+    threads_never_exceed_the_limit(&options());
+    clearing_invalidates_leases(&options());
     assert_eq!(store.warnings("log"), [""; 0]);
 }
 
@@ -91,9 +94,9 @@ fn clearing_invalidates_leases(options: &Options) {
 for_stores!(a_lease_returns_after_a_reset: folder, redis, cluster, postgres);
 fn a_lease_returns_after_a_reset(kind: Kind) {
     let store = Store::start(kind);
-    let jobs = store.options().open_concurrency(1, Some(1_000)).unwrap();
+    let jobs = store.options().deadline(MINUTE).open_concurrency(1, Some(1_000)).unwrap();
     jobs.ready(MINUTE).wait().unwrap();
-    let _lease = jobs.try_acquire("ada").wait().unwrap();
+    let _lease = jobs.acquire("ada", MINUTE).wait().unwrap();
     for _ in 0..2 {
         let _ = jobs.handle().reset("ada").wait();
         until(|| jobs.in_flight("ada").wait() == 1);
@@ -103,7 +106,7 @@ fn a_lease_returns_after_a_reset(kind: Kind) {
 for_stores!(leases_follow_a_test_clock: memory, folder, redis);
 fn leases_follow_a_test_clock(kind: Kind) {
     let (store, clock) = (Store::start(kind), ManualClock::default());
-    let jobs = open(&store.options().clock(clock.clone()), 1);
+    let jobs = open(&store.options().deadline(MINUTE).clock(clock.clone()), 1);
     let _lease = jobs.try_acquire("ada").wait().unwrap();
     let waiter = jobs.acquire("ada", 100 * MINUTE);
     clock.advance(7_200_000).unwrap();
@@ -118,16 +121,45 @@ fn live_leases_decide_during_an_outage(kind: Kind) {
     let jobs = open(&options, 1);
     let [allows, denies] =
         [OnStoreError::Allow, OnStoreError::Deny].map(|rule| open(&options.clone().on_store_error(rule), 1));
-    let held = jobs.try_acquire("ada").wait().unwrap();
-    assert_eq!(denial(&jobs).decided_by, DecidedBy::Store);
+    let patient = open(&options.clone().deadline(MINUTE), 1);
+    let held = patient.try_acquire("ada").wait().unwrap();
+    assert_eq!(denial(&patient).decided_by, DecidedBy::Store);
     store.server = None;
     assert_eq!((denial(&jobs).decided_by, jobs.in_flight("ada").wait()), (DecidedBy::Local, 1));
     until(|| allows.try_acquire("ada").wait().is_ok());
     assert_eq!(denial(&allows.with_limit(0).unwrap()).kind, ratelimit_any::Kind::ExceedsLimit);
-    held.release().wait();
+    drop(held);
     assert_eq!(denial(&denies).decided_by, DecidedBy::Nobody);
     assert!(jobs.try_acquire("ada").wait().unwrap().decision().degraded);
     assert!(!store.warnings("this process counts alone").is_empty());
+}
+
+#[test]
+#[ignore = "needs redis"]
+fn a_release_during_a_known_outage_is_sent_after_it() {
+    let (store, port) = (Store::start(Kind::Memory), free_port());
+    let start = || Server::start_at(port, "redis-server", &["--dir", store.folder.path().to_str().unwrap()]);
+    let server = start();
+    let jobs = open(&store.options().address(&server.url()).deadline(MINUTE), 2);
+    let [lost, postponed] = [(); 2].map(|()| jobs.try_acquire("ada").wait().unwrap());
+    assert_eq!(server.run("SAVE"), "+OK");
+    drop(server);
+    lost.release().wait();
+    assert_eq!(store.warnings("releases may be lost").len(), 1);
+    // These failures open the circuit breaker.
+    (0..5).for_each(|_| assert_eq!(jobs.in_flight("ada").wait(), 1));
+    postponed.release().wait();
+    let _server = start();
+    until(|| jobs.handle().usage("ada").wait().is_ok_and(|usage| usage[0].used == 1));
+}
+
+#[test]
+fn limits_without_a_store_share_counters_only_with_their_views() {
+    let (private, memory) = (Options::new().name("jobs"), Options::new().name("jobs").address("memory://"));
+    let shares = |one: &Concurrency, other: &Concurrency| one.handle().shares_counters(other.handle());
+    let (jobs, stored) = (open(&private, 1), open(&memory, 1));
+    assert!(shares(&jobs, &jobs.with_limit(2).unwrap()) && shares(&stored, &open(&memory, 2)));
+    assert!(!shares(&jobs, &open(&private, 1)) && !shares(&jobs, &stored) && !shares(&stored, &jobs));
 }
 
 #[test]
