@@ -122,6 +122,8 @@ export class HeldLease implements Lease {
     }
     this.#isWatched = holder !== "job";
     if (this.#isWatched) forgotten?.register(this, [counts, id], this);
+    // The addon's leases in memory never expire.
+    if (platform.native !== undefined && counts.traits.store === "memory") return;
     startById(RENEW, id, counts.now());
     if (hot.slots[OUTCOME] === SLEEPS) new Renewal(counts, ignore, ignore, undefined).begin(ignore, false);
   }

@@ -57,7 +57,7 @@ impl Options {
             }
             error => error,
         })?;
-        let places = places_of(&wide, limit).map_err(OpenError::Option)?;
+        let places = wide.places(limit).map_err(OpenError::Option)?;
         Ok(Concurrency::new(wide, places))
     }
 
@@ -80,17 +80,13 @@ fn is_from_function_store(message: &str, name: &str, policies: &[Policy]) -> boo
     ratelimit_core::Increments::new(name, policies).is_err_and(|error| error.message() == message)
 }
 
-fn places_of(wide: &Handle, limit: u64) -> Result<Arc<Places>, String> {
-    let Kind::Stored(stored) = &wide.0 else { unreachable!("it was opened with a store") };
-    // Code inside `with` would be in the WebAssembly file of all stores.
-    Places::new(&stored.with(Arc::clone), limit, process_id)
-}
-
 impl Handle {
-    /// Returns a concurrency limit over a handle with a store and the wide policy, for a binding that never forks.
+    /// Returns a concurrency limit over a handle with a store and the wide policy. It does not follow a fork.
     #[doc(hidden)]
     pub fn places(&self, limit: u64) -> Result<Arc<Places>, String> {
-        places_of(self, limit)
+        let Kind::Stored(stored) = &self.0 else { unreachable!("it was opened with a store") };
+        // Code inside `with` would be in the WebAssembly file of all stores.
+        Places::new(&stored.with(Arc::clone), limit, process_id)
     }
 }
 
@@ -110,7 +106,7 @@ impl Concurrency {
     pub fn with<T>(&self, run: impl FnOnce(&Arc<Places>) -> T) -> T {
         #[cfg(not(target_os = "unknown"))]
         if self.places.is_inherited() {
-            let reopen = || places_of(&self.wide, self.limit().into()).expect("it was valid in the parent");
+            let reopen = || self.wide.places(self.limit().into()).expect("it was valid in the parent");
             return run(&self.in_child.get(reopen));
         }
         ratelimit_core::driver::store_only(|| run(&self.places))
@@ -137,7 +133,7 @@ impl Concurrency {
     #[doc(hidden)]
     pub fn with_clock(&self, clock: ratelimit_core::Clock) -> Result<Concurrency, OpenError> {
         let wide = self.wide.with_clock(clock).map_err(|_| OpenError::Unsupported(UNSUPPORTED_STORE.into()))?;
-        let places = places_of(&wide, self.limit().into()).map_err(OpenError::Option)?;
+        let places = wide.places(self.limit().into()).map_err(OpenError::Option)?;
         Ok(Concurrency::new(wide, places))
     }
 
