@@ -9,7 +9,7 @@ import { until } from "../programs.mjs";
 import { startRedis } from "../redis.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
 
-const program = (store) => `
+const program = (options) => `
   import { env } from "cloudflare:workers";
   import { onWarning, redisThrough } from "ratelimit-rs";
   import { concurrency } from "ratelimit-rs/concurrency";
@@ -22,18 +22,20 @@ const program = (store) => `
     if (error) throw new Error(error);
     return result;
   }
-  const limits = [1000, 3_600_000].map((leaseMs) => concurrency(1, { name: "jobs", store: ${store}, leaseMs }));
+  const limits = [1000, 3_600_000].map((leaseMs) => concurrency(1, { name: "jobs", leaseMs, ${options} }));
   const jobsOf = ({ url }) => limits[url.endsWith("?long") ? 1 : 0];
   const limited = rateLimit(jobsOf, { key: () => "a" });
   const pull = (controller) => scheduler.wait(20).then(() => controller.enqueue(new Uint8Array(4096)));
-  let isWorking = true;
+  let isWorking = false;
   const routes = {
     "/": limited(() => new Response("hello")),
     "/stream": limited(() => new Response(new ReadableStream({ pull }))),
     "/slow": limited(async () => {
+      isWorking = true;
       while (isWorking) await scheduler.wait(20);
       return new Response("hello");
     }),
+    "/working": () => Response.json(isWorking),
     "/finish": () => Response.json((isWorking = false)),
     "/count": async (request) => Response.json(await jobsOf(request).inFlight("a")),
     "/abandon": async (request) => Response.json((await jobsOf(request).hold("a")).decision.allowed),
@@ -41,8 +43,8 @@ const program = (store) => `
   };
   export default { fetch: (request) => routes[new URL(request.url).pathname](request) };`;
 
-async function start(context, store, settings) {
-  const worker = await startWorker(context, program(store), settings);
+async function start(context, options, settings) {
+  const worker = await startWorker(context, program(options), settings);
   const open = (path) => get(new URL(path, worker.url), { agent: false }).on("error", () => {});
   return {
     ...worker,
@@ -60,9 +62,12 @@ describe("a worker", { concurrency: true }, () => {
   for (const store of ["undefined", "env.LIMITS"]) {
     test(`renews and releases in the store ${store}`, async (context) => {
       const durableObjects = { LIMITS: { className: "RateLimitStore", useSQLite: true } };
-      const { json, open, respond, holds } = await start(context, store, { durableObjects });
+      // After a missed deadline, the store would not count a long lease for minutes.
+      const options = `store: ${store}, deadlineMs: 30_000`;
+      const { json, open, respond, holds } = await start(context, options, { durableObjects });
       // Only a release can free a long lease.
       assert.deepEqual(await Promise.all([1, 2, 3].map(() => json("/wait?long"))), [1, 1, 1]);
+      await holds(0, "?long");
       const streams = [await respond("/stream"), await respond("/stream?long")];
       await sleep(1200);
       await holds(1);
@@ -71,7 +76,7 @@ describe("a worker", { concurrency: true }, () => {
       await holds(0, "?long");
 
       const slow = open("/slow?long");
-      await holds(1, "?long");
+      await until(() => json("/working"), Boolean);
       slow.destroy();
       await sleep(150);
       assert.equal((await respond("/?long")).statusCode, 429);
@@ -94,16 +99,16 @@ describe("a worker", { concurrency: true }, () => {
       );
       return new Response(JSON.stringify(reply));
     };
-    const { json, respond, holds } = await start(context, "redisThrough(send)", { serviceBindings: { REDIS } });
-    const stream = await respond("/stream");
+    const { json, respond, holds } = await start(context, "store: redisThrough(send)", { serviceBindings: { REDIS } });
+    const stream = await respond("/stream?long");
     await until(
       () => client.dbsize(),
       (keys) => keys > 0,
     );
     server.kill("SIGSTOP");
-    assert.equal((await respond("/")).statusCode, 429);
+    assert.equal((await respond("/?long")).statusCode, 429);
     stream.destroy();
-    await holds(0);
+    await holds(0, "?long");
     assert.equal(await json("/abandon"), true);
     await holds(0);
     server.kill("SIGCONT");

@@ -105,14 +105,13 @@ describe("a client that leaves before its handler starts", { concurrency: true }
     ]) {
       test(`${when} keeps no place in ${name}`, async (context) => {
         const [jobs, entered, work, answer] = [concurrency(1), latch(), latch(), mock.fn()];
-        const limits = limitsOf(jobs, { key: () => entered.lift() ?? work });
+        const limits = limitsOf(jobs, { key: ({ socket }) => entered.lift(socket) ?? work });
         const client = open(await start(context, name, () => [{ path: "/", limits, answer }]), "/");
-        await entered;
-        await leave(client);
-        // A blocked event loop runs an overdue timer before it reads the disconnect.
-        await sleep(10);
+        const socket = await entered;
+        client.destroy();
+        await new Promise((resolve) => socket.once("close", resolve));
         work.lift("a");
-        await sleep(10);
+        await until(() => jobs.stats().allowed, Boolean);
         await holds(jobs, 0);
         assert.deepEqual([jobs.stats().allowed, answer.mock.callCount()], [1, calls]);
       });
@@ -123,14 +122,20 @@ describe("a client that leaves before its handler starts", { concurrency: true }
 test("streams keep their places while Redis is stopped", async (context) => {
   const { url, server } = await startRedis();
   context.after(() => server.kill("SIGKILL"));
-  const all = await Promise.all(
+  const apps = await Promise.all(
     Object.keys(frameworks).map(async (name) => {
       const jobs = concurrency(1, { name, store: url, leaseMs: 1000, deadlineMs: 200 });
       const app = await start(context, name, () => [
         { path: "/", limits: [[jobs, { key }]], answer: () => ({ body: endless }) },
       ]);
+      return { jobs, app };
+    }),
+  );
+  // Loading a framework can block the process for a whole lease, so no request starts before that.
+  const all = await Promise.all(
+    apps.map(async ({ jobs, app }) => {
       const client = open(app, "/");
-      await once(client, "response");
+      assert.equal((await once(client, "response"))[0].statusCode, 200);
       return { jobs, app, client };
     }),
   );

@@ -118,6 +118,26 @@ fn waiters_that_check_together_are_served_in_order() {
 }
 
 #[test]
+fn the_first_waiter_takes_a_later_grant_unless_it_is_expired_or_cancelled() {
+    for (stall_ms, cancels, is_granted) in [(20, false, true), (20, true, false), (LEASE_MS, false, false)] {
+        let mut world = World::new(0, 1, false);
+        world.orphans_until_ms = u64::MAX;
+        world.acquire(0, 1, 0, 60_000);
+        world.run_for(20);
+        // The place becomes free between their checks.
+        let mut first = Driven::new(world.processes[0].places.acquire(KEY, None));
+        world.processes[0].holders.clear();
+        world.clock.advance(10).unwrap();
+        let mut second = Driven::new(world.processes[0].places.acquire(KEY, None));
+        world.run_for(20);
+        assert!(first.run(0).is_none() && second.run(0).is_none() && world.used() == 1);
+        let _second = (!cancels).then_some(second);
+        world.run_for(stall_ms);
+        assert_eq!((first.run(0).is_some(), world.used()), (is_granted, is_granted.into()));
+    }
+}
+
+#[test]
 fn a_call_that_does_not_wait_takes_no_place_from_a_waiter() {
     let mut world = World::new(0, 1, false);
     (0..2).for_each(|_| world.acquire(0, 1, 60_000, 60_000));
