@@ -35,6 +35,8 @@ use renewal::Schedule;
 
 /// How often a postponed rollback looks at the circuit breaker.
 const POSTPONE_MS: u64 = 100;
+/// Bounds how often all of them together do, because they run on the store's I/O thread.
+const MAX_POLLS_PER_MS: u64 = 10;
 
 /// A concurrency limit in one process. The child of a fork needs a new one.
 #[derive(Clone)]
@@ -46,6 +48,8 @@ pub struct Places {
     is_in_memory: bool,
     ledger: Arc<Ledger>,
     schedule: Arc<Schedule>,
+    /// Each postponed rollback holds a reference. So does each view, which hardly changes the count.
+    postponed: Arc<()>,
     process: u32,
     process_id: fn() -> u32,
 }
@@ -68,6 +72,7 @@ impl Places {
             is_in_memory: wide.backend().transport() == Transport::Memory,
             ledger: wide.extension(),
             schedule: Arc::default(),
+            postponed: Arc::default(),
             process: process_id(),
             process_id,
         };
@@ -159,10 +164,10 @@ impl Places {
         if self.test_clock().is_some() || !self.wide.awaits_probe(key) {
             return self.wide.roll_back(key, grant, None, i64::MAX).map(drop);
         }
-        let (wide, key) = (Arc::clone(&self.wide), OwnedKey::new(key));
+        let (wide, key, all) = (Arc::clone(&self.wide), OwnedKey::new(key), Arc::clone(&self.postponed));
         let postponed = async move {
             while !wide.is_closed() && wide.awaits_probe(key.as_key()) {
-                wide.backend().sleep(POSTPONE_MS).await;
+                wide.backend().sleep(POSTPONE_MS + Arc::strong_count(&all) as u64 / MAX_POLLS_PER_MS).await;
             }
             drop(wide.roll_back(key.as_key(), grant, None, i64::MAX));
         };

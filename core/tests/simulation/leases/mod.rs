@@ -4,9 +4,11 @@ mod store;
 mod world;
 
 use crate::variable;
+use ratelimit_core::driver::Health;
 use std::panic::catch_unwind;
+use std::sync::Arc;
 use std::time::Duration;
-use store::Driven;
+use store::{Driven, Link};
 use world::{KEY, LEASE_MS, PROCESS_ID, World};
 
 fn simulate(seed: u64) {
@@ -68,6 +70,21 @@ fn all_leases_share_one_timer() {
     (0..1_000).for_each(|_| world.acquire(0, 1_000, 0, 60_000));
     world.run_for(LEASE_MS + 500);
     assert_eq!((world.used(), world.processes[0].background.len(), sent(&world)), (1_000, 1, 7_000));
+}
+
+#[test]
+fn many_postponed_releases_poll_less_often() {
+    for (leases, pause_ms) in [(1, 100), (1_000, 200)] {
+        let (mut world, health) = (World::new(0, 1, false), Arc::<Health>::default());
+        world.processes[0] = world.new_process(Link { health: Some(Arc::clone(&health)), ..Link::default() });
+        world.orphans_until_ms = u64::MAX;
+        (0..leases).for_each(|_| world.acquire(0, 1_000, 0, 60_000));
+        world.run_for(20);
+        (0..5).for_each(|_| health.failed(world.clock.now_ms(), &"down"));
+        world.processes[0].holders.clear();
+        world.run_for(20);
+        assert_eq!(world.processes[0].link.lock().unwrap().sleeps_ms.last(), Some(&pause_ms));
+    }
 }
 
 #[test]

@@ -1,10 +1,11 @@
 //! A store behind a network with delays and partitions, and tasks that only run when they have asked to.
 
 use ratelimit_core::driver::{
-    Backend, Call, Capabilities, Failure, Operation, OwnedKey, Query, Sent, Step, Task, Times, apply_in_memory,
+    Backend, Call, Capabilities, Failure, Health, Operation, OwnedKey, Query, Sent, Step, Task, Times, Transport,
+    apply_in_memory,
 };
 use ratelimit_core::{AsKey, KeyRef, Limiter, Policy};
-use std::future::poll_fn;
+use std::future::{pending, poll_fn};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::task::{Poll, Wake, Waker};
@@ -29,6 +30,10 @@ pub(super) struct Link {
     pub(super) requests: Vec<Request>,
     pub(super) spawned: Vec<Task<()>>,
     pub(super) sent: usize,
+    /// Set for a store with its own connections.
+    pub(super) health: Option<Arc<Health>>,
+    /// The timers of background tasks, which never fire.
+    pub(super) sleeps_ms: Vec<u64>,
 }
 
 pub(super) struct Remote(pub(super) Arc<Limiter>, pub(super) Arc<Mutex<Link>>);
@@ -44,6 +49,19 @@ impl Backend for Remote {
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         Some(Arc::new(Remote(Arc::new(Limiter::with_policies(&self.0, policies).unwrap()), Arc::clone(&self.1))))
+    }
+
+    fn transport(&self) -> Transport {
+        if self.1.lock().unwrap().health.is_some() { Transport::Connections } else { Transport::Shards(1) }
+    }
+
+    fn health(&self, _: Option<KeyRef<'_>>) -> Arc<Health> {
+        self.1.lock().unwrap().health.clone().unwrap_or_default()
+    }
+
+    fn sleep(&self, ms: u64) -> Task<()> {
+        self.1.lock().unwrap().sleeps_ms.push(ms);
+        Box::pin(pending())
     }
 
     fn spawn(&self, task: Task<()>, _: u64) {

@@ -85,12 +85,12 @@ impl World {
             store_ms: 1_000_000,
             orphans_until_ms: 0,
         };
-        world.processes = (0..processes).map(|_| world.new_process()).collect();
+        world.processes = (0..processes).map(|_| world.new_process(Link::default())).collect();
         world
     }
 
-    fn new_process(&mut self) -> Process {
-        let (store, link) = (Arc::clone(&self.store), Arc::default());
+    pub(super) fn new_process(&mut self, link: Link) -> Process {
+        let (store, link) = (Arc::clone(&self.store), Arc::new(Mutex::new(link)));
         let backend: Arc<dyn Backend> =
             if self.is_in_memory { store } else { Arc::new(Remote(store, Arc::clone(&link))) };
         let limit = Limit::new("jobs", self.store.policies(), &*backend, 0, self.clock.clone().into()).unwrap();
@@ -154,7 +154,7 @@ impl World {
         let mut orphans_ms = ends_ms + RECOVERY_MS;
         match self.random.below(6) {
             // A crash: the old link is never read again, so the releases of its leases are lost.
-            0 => (self.processes[index], orphans_ms) = (self.new_process(), now_ms),
+            0 => (self.processes[index], orphans_ms) = (self.new_process(Link::default()), now_ms),
             1 => {
                 process.stall_ends_ms = ends_ms;
                 doubt(process, expires_ms);
