@@ -18,6 +18,7 @@ from django.views import View
 from ninja import NinjaAPI, Router
 from ninja.decorators import decorate_view
 from ninja.pagination import paginate
+from ninja.testing import TestClient
 from rest_framework import decorators, routers, throttling, views, viewsets
 from rest_framework.response import Response
 from rest_framework.urlpatterns import format_suffix_patterns
@@ -111,6 +112,30 @@ def test_a_registered_function_can_be_limited_on_another_route(caplog):
     api.get("/limited")(limit.django(api.get("/free")(lambda request: [])))
     with warns(caplog), django_site("asgi", [path("", api.urls)]) as app:
         assert (passed(app, "/free"), passed(app, "/limited")) == (8, 0)
+
+
+def listing(request):
+    return []
+
+
+def test_a_limited_router_is_not_reported_for_its_copy_in_a_test_client(caplog):
+    api, router = NinjaAPI(urls_namespace="copied"), Router()
+    router.get("/it")(listing)
+    router.add_decorator(RateLimit("0/day").django)
+    api.add_router("", router)
+    assert TestClient(router).urls
+    with warns(caplog), django_site("asgi", [path("", api.urls)]) as app:
+        assert passed(app, "/it") == 0
+
+
+def test_a_urlconf_may_include_itself(caplog):
+    api = NinjaAPI(urls_namespace="recursive")
+    api.get("/it")(lambda request: [])
+    api.add_decorator(RateLimit("0/day").django)
+    urls = [path("", api.urls)]
+    urls.append(path("v1/", include(urls)))
+    with warns(caplog), django_site("asgi", urls) as app:
+        assert passed(app, "/v1/it") == 0
 
 
 def test_a_view_whose_data_a_decorator_converts_is_denied_with_429():
