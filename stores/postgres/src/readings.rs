@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 /// How long a silent port delays the other: half the timeout of a login.
 const FIRST_PORT_MS: u64 = 5_000;
+const UNDECIDED: u8 = 0;
 const LITERAL: u8 = 1;
 const ALTERNATIVE: u8 = 2;
 
@@ -35,11 +36,17 @@ where
     let has_replied = |error: &io::Error| !code(error).is_empty();
     // A server that is full or starting is the right one, only not ready.
     let is_unready = |error: &io::Error| is_exhausted(&error.to_string()) || code(error).starts_with("57");
-    match first {
+    let (connection, reading) = match first {
         Err(error) if !is_unready(&error) && (has_other_port || has_replied(&error)) => {
-            let second = open(other, Alternative).await.inspect(|_| chosen.store(ALTERNATIVE, Ordering::Relaxed));
-            second.map_err(|second| if has_replied(&error) && !is_unready(&second) { error } else { second })
+            let cause = |second| if has_replied(&error) && !is_unready(&second) { error } else { second };
+            (open(other, Alternative).await.map_err(cause)?, ALTERNATIVE)
         }
-        first => first.inspect(|_| chosen.store(LITERAL, Ordering::Relaxed)),
+        first => (first?, LITERAL),
+    };
+    // Another connection of this process may have chosen meanwhile.
+    match chosen.compare_exchange(UNDECIDED, reading, Ordering::Relaxed, Ordering::Relaxed) {
+        Err(LITERAL) if reading != LITERAL => open(url, Literal).await,
+        Err(ALTERNATIVE) if reading != ALTERNATIVE => open(other, Alternative).await,
+        _ => Ok(connection),
     }
 }

@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_testkit::{PostgresServer, until};
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt, copy};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 
@@ -72,6 +72,28 @@ async fn a_late_error_from_before_the_tables_were_created_is_not_taken_for_a_res
     assert_eq!(fast.decide("bob".as_key(), None, 1, true).await.unwrap().remaining, 4);
     drop(gate);
     assert_eq!(late.await.unwrap().unwrap().remaining, 4);
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn a_late_login_with_the_other_reading_of_a_url_does_not_move_the_process_to_other_counters() {
+    let servers = [(); 2].map(|()| PostgresServer::start(&[]));
+    let [literal, alternative] = servers.each_ref().map(|server| server.url.split(['@', '/']).nth(3).unwrap());
+    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = servers[0].url.replace(literal, &proxy.local_addr().unwrap().to_string());
+    let url = format!("{url}?sslmode=disable&port={}", alternative.split_once(':').unwrap().1);
+    let check = || {
+        let counts = open(&url, "sliding 5/day");
+        tokio::spawn(async move { counts.decide("ada".as_key(), None, 1, true).await.unwrap().remaining })
+    };
+    let late = check();
+    let (mut held, _) = proxy.accept().await.unwrap();
+    tokio::spawn(async move { while proxy.accept().await.is_ok() {} });
+    let first = check().await.unwrap();
+    let mut server = TcpStream::connect(literal).await.unwrap();
+    tokio::spawn(async move { copy_bidirectional(&mut held, &mut server).await });
+    assert_eq!(first + late.await.unwrap(), 4 + 3);
+    assert_eq!(check().await.unwrap(), 2);
 }
 
 #[tokio::test]
