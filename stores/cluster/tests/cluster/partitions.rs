@@ -101,10 +101,10 @@ fn a_merge_keeps_the_counters_of_a_member_that_left_the_younger_side() {
     processes[2].until("check 7/day 1", 1..);
     processes.remove(2).leave();
     processes[1].until("connected", ..1);
-    let left = processes[1].ask("left 7/day");
-    assert!(left < processes[0].ask("left 7/day"));
+    processes[1].until("left 7/day", 5..=5);
+    processes[0].until("left 7/day", 6..=6);
     cut(false);
-    processes[0].until("left 7/day", left..=left);
+    processes[0].until("left 7/day", 5..=5);
     assert_eq!(processes[1].ask("logged dropped the counters"), 0);
 }
 

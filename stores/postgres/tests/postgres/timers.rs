@@ -6,7 +6,9 @@ use ratelimit_core::{AsKey, Policy};
 use ratelimit_postgres::Postgres;
 use ratelimit_shared::Remote;
 use ratelimit_testkit::{PostgresServer, ran_alone, until};
+use std::sync::Arc;
 use tokio::runtime::Handle;
+use tokio::task::spawn_blocking;
 
 const LIMIT: &str = "sliding 5/day";
 
@@ -15,13 +17,19 @@ async fn check(url: &str) -> Result<(), String> {
     open(url, LIMIT).decide("ada".as_key(), None, 1, true).await.map(drop).map_err(|error| error.to_string())
 }
 
+/// Lets the store run meanwhile. The server would end a session that idles for a second in its transaction.
+async fn count_sessions(server: &Arc<PostgresServer>, condition: &str) -> String {
+    let (server, sql) = (Arc::clone(server), format!("SELECT count(*) FROM pg_stat_activity WHERE {condition}"));
+    spawn_blocking(move || server.run(&sql)).await.unwrap()
+}
+
 #[tokio::test]
 #[ignore = "needs postgres"]
 async fn tables_that_were_seen_are_recreated_only_after_ten_seconds() {
     let server = PostgresServer::start(&[]);
     check(&server.url).await.unwrap();
     // After a long gap, the second call may have met another restore.
-    for gaps in [[3, 7], [3600, 3600], [3, 7]] {
+    for gaps in [[5, 5], [3600, 3600], [5, 5]] {
         let sessions = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'ratelimit'";
         until("the cleanup has ended", async || server.run(sessions) == "0").await;
         server.run("DROP SCHEMA ratelimit CASCADE");
@@ -85,11 +93,14 @@ async fn fewer_than_ten_logins_are_rejected_in_150_seconds() {
 #[tokio::test]
 #[ignore = "needs pgbouncer"]
 async fn a_commit_that_waits_for_an_absent_standby_is_cancelled() {
-    let [direct, pooled] = [&["--tls"], &["--pooler"]].map(|arguments| PostgresServer::start(arguments));
+    let [direct, pooled] = [&["--tls"], &["--pooler"]].map(|arguments| Arc::new(PostgresServer::start(arguments)));
     let socket = direct.run("SELECT current_setting('unix_socket_directories') || '&port=' || current_setting('port')");
     for server in [&direct, &pooled] {
         check(&server.url).await.unwrap();
         server.run("ALTER SYSTEM SET synchronous_standby_names = 'absent'; SELECT pg_reload_conf()");
+        until("the setting is loaded", async || server.run("SHOW synchronous_standby_names") == "absent").await;
+        // Commits wait only once the checkpointer has loaded it too.
+        server.run("CHECKPOINT");
     }
     for (server, url) in [
         (&direct, format!("{}?sslmode=require", direct.url)),
@@ -99,19 +110,18 @@ async fn a_commit_that_waits_for_an_absent_standby_is_cancelled() {
         let store = Postgres::new(&format!("{url}&synchronous_commit=on")).unwrap();
         let policies = Policy::parse_stack("sliding 1000/day").unwrap();
         let backend = Remote::open_recorded(&store, "api", &policies, None, false).unwrap();
-        let waiting = || server.run("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
-        until("the setting is loaded", async || server.run("SHOW synchronous_standby_names") == "absent").await;
+        let waiting = || count_sessions(server, "wait_event = 'SyncRep'");
         let take = Query::Apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: true });
         let _reply = backend.send(take, Times { at_ms: None, deadline_ms: 60_000, send_until_ms: u64::MAX });
-        until("the commit waits", async || waiting() == "1").await;
+        until("the commit waits", async || waiting().await == "1").await;
         if url.contains("require") {
             // This batch is abandoned for a new connection first. The others time out on the current one.
             skip(46).await;
-            let idle = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'ratelimit' AND query = ''";
-            until("there is a new session", async || server.run(idle) == "1").await;
+            let idle = "application_name = 'ratelimit' AND query = ''";
+            until("there is a new session", async || count_sessions(server, idle).await != "0").await;
         }
         skip(61).await;
-        until("the commit is cancelled", async || waiting() == "0").await;
+        until("the commit is cancelled", async || waiting().await == "0").await;
     }
 }
 

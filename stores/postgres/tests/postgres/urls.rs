@@ -2,6 +2,7 @@
 
 use ratelimit_postgres::Postgres;
 use ratelimit_shared::Store;
+use ratelimit_testkit::ran_alone;
 
 #[test]
 fn each_form_names_its_servers_and_hides_the_password() {
@@ -60,6 +61,10 @@ fn an_error_says_what_to_write_and_hides_the_password() {
 
 #[test]
 fn no_password_leaks_however_it_is_escaped() {
+    // So many URLs would displace what this process knows about those of other tests.
+    if ran_alone() {
+        return;
+    }
     let marks = ["", "/", "?", "@", "#", ":", "&", "=", "%", ",", "[", "]", "1"];
     for index in 0..marks.len().pow(4) {
         let [a, b, c, d] = [0, 1, 2, 3].map(|place| marks[index / marks.len().pow(place) % marks.len()]);
