@@ -41,7 +41,8 @@ impl Logins {
         })
     }
 
-    /// Pauses for 1, 4, 16 and then 32 seconds per login, so that at most 9 fall into a window.
+    /// Pauses for 1, 4, 16 and then 32 seconds per login, so that at most 9 fall into a window. A pause longer than
+    /// the window would only delay the recovery.
     pub(crate) fn rejected(&self, reading: Reading, address: String, error: &io::Error, logins: u32) {
         let now = Instant::now();
         self.0.with(|pause| {
@@ -53,7 +54,7 @@ impl Logins {
             };
             rejections.push(Rejection { reading, address, error: Arc::new(duplicate(error)) });
             let each = Duration::from_secs(4_u64.saturating_pow(rejected.saturating_sub(1)).min(LONGEST_PAUSE_S));
-            *pause = Some(Pause { until: now + each * logins, rejected, logins, rejections });
+            *pause = Some(Pause { until: now + WINDOW.min(each * logins), rejected, logins, rejections });
         });
     }
 }

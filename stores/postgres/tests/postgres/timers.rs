@@ -1,6 +1,7 @@
 //! What happens after many seconds. The tests move tokio's clock.
 
 use crate::{open, skip};
+use futures_util::future::join_all;
 use ratelimit_core::driver::{Operation, Query, Times};
 use ratelimit_core::{AsKey, Policy};
 use ratelimit_postgres::Postgres;
@@ -144,4 +145,19 @@ async fn a_rejected_reading_backs_off_without_delaying_the_other_and_is_not_trie
     skip(150).await;
     check(&url).await.unwrap();
     assert_eq!(rejected(), logins);
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn simultaneous_rejections_pause_logins_for_at_most_150_seconds() {
+    let server = PostgresServer::start(&[]);
+    let url = server.url.replace("hunter2", "rotated");
+    // Each clear opens its own connection.
+    let counts = open(&url, LIMIT);
+    assert!(join_all((0..8).map(|_| counts.clear())).await.iter().all(Result::is_err));
+    server.run("ALTER ROLE test PASSWORD 'rotated'");
+    skip(60).await;
+    assert!(check(&url).await.unwrap_err().contains("authentication failed"));
+    skip(90).await;
+    check(&url).await.unwrap();
 }
