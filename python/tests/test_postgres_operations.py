@@ -15,8 +15,6 @@ import pytest
 from conftest import PATIENCE_S
 from test_postgres import HOLDER, LIMIT, SESSIONS, cli, counted, doctor, limiter, running, until
 
-import ratelimit
-
 pytestmark = [pytest.mark.postgres, pytest.mark.skipif(sys.platform == "win32", reason="the test server needs Unix")]
 PERSISTENCE = "SELECT string_agg(relpersistence::text, '') FROM pg_class WHERE relname IN ('records_v1', 'catalog_v1')"
 
@@ -94,9 +92,7 @@ def test_a_switchover_behind_a_pooler_on_each_host_keeps_the_limit(tables):
         old.sql(f"ALTER TABLE ratelimit.records_v1 SET {tables}")
         with running(standby_of=old) as new, old.pooler("server_login_retry = 0") as first, new.pooler() as second:
             url = first.replace("/postgres", f",127.0.0.1:{urlsplit(second).port}/postgres")
-            # The store notices a stall in the last quarter of the deadline, so this process must get to run then.
-            stalled = ratelimit.shared(LIMIT, name="stalled", store=url, deadline_ms=3_000)
-            demoted, fresh = (limiter(f"{url}?application_name={name}") for name in "ab")
+            stalled, demoted, fresh = (limiter(f"{url}?application_name={name}") for name in "abc")
             with occupied(new, second):
                 stalled.ready(PATIENCE_S)
             demoted.ready(PATIENCE_S)

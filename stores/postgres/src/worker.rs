@@ -158,6 +158,16 @@ impl Worker {
         let (deadline_ms, recall) = (batch.deadline_ms, Arc::clone(&batch.recall));
         let stall_ms = (deadline_ms / 4 * 3).max(self.batch_ms.min(4_000) / 4 * 5 + 50);
         self.context.health.asked(now_ms());
+        // Only the login tells a full pooler from a dead server. If it may not fit into the rest of the deadline, it
+        // gets a whole one, and the fallback decides meanwhile, also for the calls that began in this millisecond.
+        let may_be_late = stall_ms + 2 * self.login_ms > deadline_ms || self.context.url.servers.len() > 1;
+        let presume_busy = |health: &Health| {
+            if may_be_late && !health.is_troubled() {
+                health.answered(now_ms() + 1, true);
+            }
+        };
+        // On a loaded machine, this task may not run again before its callers time out.
+        presume_busy(&self.context.health);
         let (server, cleans) = (connection.server, self.context.maintains_tables && Instant::now() >= self.cleanup_at);
         let mut running = start(batch, connection, Arc::clone(&self.context), cleans);
         if let Ok(ended) = timeout(Duration::from_millis(stall_ms), &mut running).await {
@@ -170,12 +180,7 @@ impl Worker {
             return self.reject_until(running).await;
         }
         let context = Arc::clone(&self.context);
-        // Only the login tells a full pooler from a dead server. If it may not fit into the rest of the deadline, it
-        // gets a whole one, and the fallback decides meanwhile.
-        let may_be_late = stall_ms + 2 * self.login_ms > deadline_ms || context.url.servers.len() > 1;
-        if may_be_late && !context.health.is_troubled() {
-            context.health.answered(now_ms(), true);
-        }
+        presume_busy(&context.health);
         let login = match select(&mut running, pin!(log_in(&context, server + 1, self.proof, deadline_ms))).await {
             Either::Left((ended, _)) => return self.finish(ended),
             Either::Right((login, _)) => login,

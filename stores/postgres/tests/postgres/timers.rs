@@ -4,12 +4,14 @@ use crate::{open, skip};
 use futures_util::future::join_all;
 use ratelimit_core::driver::{Operation, Query, Times};
 use ratelimit_core::{AsKey, Policy};
-use ratelimit_postgres::Postgres;
-use ratelimit_shared::Remote;
+use ratelimit_postgres::{Postgres, inspect};
+use ratelimit_shared::{Remote, Store, now_ms};
 use ratelimit_testkit::{PostgresServer, ran_alone, until};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 const LIMIT: &str = "sliding 5/day";
 
@@ -160,4 +162,24 @@ async fn simultaneous_rejections_pause_logins_for_at_most_150_seconds() {
     assert!(check(&url).await.unwrap_err().contains("authentication failed"));
     skip(90).await;
     check(&url).await.unwrap();
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn with_several_hosts_the_fallback_decides_even_if_the_worker_had_no_time_to_notice_a_stall() {
+    const DEADLINE_MS: u64 = 60_000;
+    let server = PostgresServer::start(&[]);
+    let host = server.url.split(['@', '/']).nth(3).unwrap();
+    let store = Postgres::existing(&server.url.replace(host, &format!("{host},{host}"))).unwrap();
+    server.run(inspect::migration().split("--").next().unwrap());
+    let policies = Policy::parse_stack(LIMIT).unwrap();
+    let _ = store.open("api", &policies).unwrap().decide("ada".as_key(), None, 1, true).await.unwrap();
+    let backend = Remote::open_recorded(&store, "api", &policies, None, false).unwrap();
+    server.run("-STOP");
+    let (began_ms, take) = (now_ms(), Query::Apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: true }));
+    let _reply = backend.send(take, Times { at_ms: None, deadline_ms: DEADLINE_MS, send_until_ms: u64::MAX });
+    sleep(Duration::from_millis(1)).await;
+    let failure = backend.health(None).explain(began_ms, DEADLINE_MS, began_ms + DEADLINE_MS);
+    server.run("-CONT");
+    assert!(failure.is_busy(), "{failure:?}");
 }
