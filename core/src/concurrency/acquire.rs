@@ -106,8 +106,15 @@ impl Places {
         grant: Option<Decision>,
         sent_ms: u64,
     ) -> Acquired {
-        let added = self.ledger.add(key, turn, self.wide.settings().max_identities);
-        let (row, held) = added.map_err(|kind| denied(kind, decision))?;
+        // After an outage the store may not count this process's leases yet. Those on a request's timer cannot correct
+        // it, because a worker cancels requests without releasing them.
+        let is_bounded = turn.is_some() || (grant.is_some() && self.schedule.is_running());
+        let limit = if is_bounded { self.limit } else { u32::MAX };
+        let added = self.ledger.add(key, limit, turn.map(|turn| turn.1), self.wide.settings().max_identities);
+        let (row, held) = added.map_err(|kind| {
+            drop(self.roll_back(key, grant));
+            denied(kind, decision)
+        })?;
         if turn.is_some() {
             decision.remaining = self.limit - held;
         }
@@ -155,8 +162,7 @@ impl Acquire {
                     self.leave_to_line((grant, sent_ms));
                     return Ok(None);
                 }
-                self.room = grant.remaining;
-                places.admit(key, None, grant, Some(grant), sent_ms)
+                places.admit(key, None, grant, Some(grant), sent_ms).inspect(|_| self.room = grant.remaining)
             }
             Ok(denial) if denial.blocked || denial.kind == Kind::ExceedsLimit => Err(denial),
             Ok(denial) => Err(denied(denial.kind, denial)),
@@ -206,11 +212,12 @@ impl Acquire {
     fn take_from_line(&mut self, now_ms: u64) -> Option<Acquired> {
         loop {
             let (grant, sent_ms) = self.with_line(Line::take_grant)?;
-            if !self.places.has_expired(sent_ms, now_ms) {
+            if self.places.has_expired(sent_ms, now_ms) {
+                drop(self.places.roll_back(self.key.as_key(), Some(grant)));
+            } else if let Ok(lease) = self.places.admit(self.key.as_key(), None, grant, Some(grant), sent_ms) {
                 self.was_busy = None;
-                return Some(self.places.admit(self.key.as_key(), None, grant, Some(grant), sent_ms));
+                return Some(Ok(lease));
             }
-            drop(self.places.roll_back(self.key.as_key(), Some(grant)));
         }
     }
 

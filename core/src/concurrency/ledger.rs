@@ -90,11 +90,18 @@ impl Ledger {
         self.read(key, |row| row.map_or(0, |row| row.held))
     }
 
-    /// Records a lease, and returns its row and the key's leases. With a `turn`, it decides whether there is room.
-    pub(super) fn add(&self, key: KeyRef<'_>, turn: Option<Turn>, max_keys: u64) -> Result<(RowId, u32), Kind> {
-        self.write(key, |row, totals| match turn {
-            Some((limit, _)) if row.held >= limit => Err(Kind::Denied),
-            Some((limit, arrival)) if row.line(limit).is_some_and(|line| !line.is_first(arrival)) => Err(Kind::Denied),
+    /// Records a lease if the key has fewer than `limit`, and returns its row and the key's leases. With an `arrival`,
+    /// no store has decided, so the call must also be first in line and within `max_keys`.
+    pub(super) fn add(
+        &self,
+        key: KeyRef<'_>,
+        limit: u32,
+        arrival: Option<u64>,
+        max_keys: u64,
+    ) -> Result<(RowId, u32), Kind> {
+        self.write(key, |row, totals| match arrival {
+            _ if row.held >= limit => Err(Kind::Denied),
+            Some(arrival) if row.line(limit).is_some_and(|line| !line.is_first(arrival)) => Err(Kind::Denied),
             Some(_) if row.held == 0 && totals.keys >= max_keys => Err(Kind::Saturated),
             _ => {
                 totals.keys += u64::from(row.held == 0);

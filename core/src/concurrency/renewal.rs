@@ -72,6 +72,10 @@ impl Schedule {
         }
     }
 
+    pub(super) fn is_running(&self) -> bool {
+        self.state.lock().waker.is_some()
+    }
+
     fn pop_due(&self, now_ms: u64) -> Option<Arc<Claim>> {
         Some(self.state.lock().claims.first_entry().filter(|first| first.key().0 <= now_ms)?.remove())
     }

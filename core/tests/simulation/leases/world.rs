@@ -304,6 +304,8 @@ impl World {
             DecidedBy::Nobody => self.on_failure == OnFailure::Allow,
         };
         assert!(is_within_limit, "more than the limit at {now_ms}: {lease:?}");
+        let may_exceed = self.renews_alone || lease.decision().decided_by == DecidedBy::Nobody;
+        assert!(has_room || may_exceed, "one process exceeds the limit at {now_ms}");
         // Only a call probes this kind of store, so an idle process keeps its circuit breaker open.
         let has_request = !process.link.lock().unwrap().requests.is_empty();
         let is_probing = process.probe_ends_ms.map_or(has_request, |ends_ms| now_ms < ends_ms);
