@@ -166,11 +166,16 @@ impl Worker {
                 health.answered(now_ms() + 1, true);
             }
         };
-        // On a loaded machine, this task may not run again before its callers time out.
-        presume_busy(&self.context.health);
         let (server, cleans) = (connection.server, self.context.maintains_tables && Instant::now() >= self.cleanup_at);
         let mut running = start(batch, connection, Arc::clone(&self.context), cleans);
-        if let Ok(ended) = timeout(Duration::from_millis(stall_ms), &mut running).await {
+        // A closed connection fails at once, and must not delay the circuit breaker.
+        let mut ended = (&mut running).now_or_never();
+        if ended.is_none() {
+            // On a loaded machine, this task may not run again before its callers time out.
+            presume_busy(&self.context.health);
+            ended = timeout(Duration::from_millis(stall_ms), &mut running).await.ok();
+        }
+        if let Some(ended) = ended {
             // A standby's quick error says nothing about the server that has stalled.
             self.has_stalled &= ended.result.as_ref().is_err_and(needs_reconnect);
             return self.finish(ended);

@@ -2,7 +2,7 @@
 
 use crate::{open, skip};
 use futures_util::future::join_all;
-use ratelimit_core::driver::{Operation, Query, Times};
+use ratelimit_core::driver::{Failure, Operation, Query, Times};
 use ratelimit_core::{AsKey, Policy};
 use ratelimit_postgres::{Postgres, inspect};
 use ratelimit_shared::{Remote, Store, now_ms};
@@ -164,9 +164,8 @@ async fn simultaneous_rejections_pause_logins_for_at_most_150_seconds() {
     check(&url).await.unwrap();
 }
 
-#[tokio::test]
-#[ignore = "needs postgres"]
-async fn with_several_hosts_the_fallback_decides_even_if_the_worker_had_no_time_to_notice_a_stall() {
+/// Runs `sql`, stops both hosts of a connected store, and returns how a call would fail if the worker ran only once.
+async fn failure_of_stopped_hosts(sql: &str) -> Failure {
     const DEADLINE_MS: u64 = 60_000;
     let server = PostgresServer::start(&[]);
     let host = server.url.split(['@', '/']).nth(3).unwrap();
@@ -175,11 +174,30 @@ async fn with_several_hosts_the_fallback_decides_even_if_the_worker_had_no_time_
     let policies = Policy::parse_stack(LIMIT).unwrap();
     let _ = store.open("api", &policies).unwrap().decide("ada".as_key(), None, 1, true).await.unwrap();
     let backend = Remote::open_recorded(&store, "api", &policies, None, false).unwrap();
+    server.run(sql);
     server.run("-STOP");
+    // Each sleep gives the runtime, which has one thread, a turn.
+    sleep(Duration::from_millis(1)).await;
     let (began_ms, take) = (now_ms(), Query::Apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: true }));
+    backend.health(None).asked(began_ms);
     let _reply = backend.send(take, Times { at_ms: None, deadline_ms: DEADLINE_MS, send_until_ms: u64::MAX });
     sleep(Duration::from_millis(1)).await;
     let failure = backend.health(None).explain(began_ms, DEADLINE_MS, began_ms + DEADLINE_MS);
     server.run("-CONT");
+    failure
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn with_several_hosts_the_fallback_decides_even_if_the_worker_had_no_time_to_notice_a_stall() {
+    let failure = failure_of_stopped_hosts("SELECT 1").await;
     assert!(failure.is_busy(), "{failure:?}");
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn a_closed_connection_does_not_delay_the_circuit_breaker() {
+    let close = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE application_name = 'ratelimit'";
+    let failure = failure_of_stopped_hosts(close).await;
+    assert!(matches!(failure, Failure::Silence(_)), "{failure:?}");
 }
