@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from inspect import isfunction
 from typing import Any
 
-from django.conf import settings
+from django import conf
 from django.core.signals import request_finished
 from django.urls import get_resolver
 
@@ -35,7 +35,7 @@ def is_defined(view: Any) -> bool:
 def check_order(**_: Any) -> None:
     request_finished.disconnect(check_order)
     pairs, unchecked[:] = unchecked[:], []
-    patterns = get_resolver().url_patterns if getattr(settings, "ROOT_URLCONF", None) else ()
+    patterns = get_resolver().url_patterns if getattr(conf.settings, "ROOT_URLCONF", None) else ()
     routed = {id(layer) for view in views_in(patterns, set()) for layer in layers(view)}
     for registered, limited in pairs:
         if id(registered) in routed and id(limited) not in routed:
