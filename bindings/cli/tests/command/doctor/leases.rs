@@ -22,7 +22,7 @@ fn shows_and_resets(url: &str) {
     let minute = Duration::from_secs(60);
     let jobs = Options::new().name("jobs").address(url).deadline(minute).open_concurrency(2, Some(3_600_000)).unwrap();
     let acquire = || jobs.try_acquire("ada").wait();
-    let _leases = [acquire().unwrap(), acquire().unwrap()];
+    let leases = [acquire().unwrap(), acquire().unwrap()];
     // The catalog is written in the background.
     let start = Instant::now();
     while key(&["show", "ada"]).0 != 0 && start.elapsed() < minute {
@@ -33,6 +33,9 @@ fn shows_and_resets(url: &str) {
     assert_eq!(json("show"), json!({ "blocked": false, "blocked_until_ms": null, "usage": usage(2) }));
     assert_eq!(ok(&["reset", "bob"]), "bob in jobs: no place was used\n");
     assert!(ok(&["reset", "ada"]).starts_with("ada in jobs: reset\n  freed 2 places; "));
+    assert_eq!(json("show")["usage"], usage(0));
+    // A process counts its own live leases, whatever the store says.
+    drop(leases);
     let _third = acquire().unwrap();
     assert_eq!(json("reset"), json!({ "was_stored": true, "usage": usage(1) }));
 
