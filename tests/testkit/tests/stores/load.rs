@@ -17,6 +17,7 @@ fn allowed_by(decisions: &[Decision], who: DecidedBy) -> usize {
 }
 
 fn burst(store: &Store, keys: usize) {
+    let earlier_warnings = store.warnings("is busy").len();
     let handle = open(&store.options(), &format!("sliding {}/hour", 100 / keys));
     let decisions = all((0..20_000).map(|number| handle.check((number % keys).to_string())));
     let [by_store, locally, uncounted] = DecidedBy::ALL.map(|who| allowed_by(&decisions, who));
@@ -24,7 +25,7 @@ fn burst(store: &Store, keys: usize) {
     assert_eq!((uncounted, handle.stats().failed), (0, 0), "{:?}", store.warnings(""));
     // Overload adds at most one limit for this process.
     assert!(by_store <= 100 && locally <= 100 && by_store + locally >= 100, "{by_store} and {locally}");
-    assert_eq!(handle.stats().busy > 0, !store.warnings("is busy").is_empty());
+    assert_eq!(handle.stats().busy > 0, store.warnings("is busy").len() > earlier_warnings);
 }
 
 fn a_burst_does_not_turn_the_limit_off(kind: Kind) {
