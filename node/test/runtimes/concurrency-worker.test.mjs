@@ -9,7 +9,7 @@ import { until } from "../programs.mjs";
 import { startRedis } from "../redis.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
 
-const program = (options) => `
+const program = (store) => `
   import { env } from "cloudflare:workers";
   import { onWarning, redisThrough } from "ratelimit-rs";
   import { concurrency } from "ratelimit-rs/concurrency";
@@ -22,7 +22,7 @@ const program = (options) => `
     if (error) throw new Error(error);
     return result;
   }
-  const limits = [1000, 3_600_000].map((leaseMs) => concurrency(1, { name: "jobs", leaseMs, ${options} }));
+  const limits = [1000, 3_600_000].map((leaseMs) => concurrency(1, { name: "jobs", store: ${store}, leaseMs }));
   const jobsOf = ({ url }) => limits[url.endsWith("?long") ? 1 : 0];
   const limited = rateLimit(jobsOf, { key: () => "a" });
   const pull = (controller) => scheduler.wait(20).then(() => controller.enqueue(new Uint8Array(4096)));
@@ -43,8 +43,8 @@ const program = (options) => `
   };
   export default { fetch: (request) => routes[new URL(request.url).pathname](request) };`;
 
-async function start(context, options, settings) {
-  const worker = await startWorker(context, program(options), settings);
+async function start(context, store, settings) {
+  const worker = await startWorker(context, program(store), settings);
   const open = (path) => get(new URL(path, worker.url), { agent: false }).on("error", () => {});
   return {
     ...worker,
@@ -62,9 +62,7 @@ describe("a worker", { concurrency: true }, () => {
   for (const store of ["undefined", "env.LIMITS"]) {
     test(`renews and releases in the store ${store}`, async (context) => {
       const durableObjects = { LIMITS: { className: "RateLimitStore", useSQLite: true } };
-      // After a missed deadline, the store would not count a long lease for minutes.
-      const options = `store: ${store}, deadlineMs: 30_000`;
-      const { json, open, respond, holds } = await start(context, options, { durableObjects });
+      const { json, open, respond, holds } = await start(context, store, { durableObjects });
       // Only a release can free a long lease.
       assert.deepEqual(await Promise.all([1, 2, 3].map(() => json("/wait?long"))), [1, 1, 1]);
       await holds(0, "?long");
@@ -99,7 +97,7 @@ describe("a worker", { concurrency: true }, () => {
       );
       return new Response(JSON.stringify(reply));
     };
-    const { json, respond, holds } = await start(context, "store: redisThrough(send)", { serviceBindings: { REDIS } });
+    const { json, respond, holds } = await start(context, "redisThrough(send)", { serviceBindings: { REDIS } });
     const stream = await respond("/stream?long");
     await until(
       () => client.dbsize(),

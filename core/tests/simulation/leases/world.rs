@@ -315,7 +315,8 @@ impl World {
         );
         if is_probing && lease.decision().degraded {
             // The store counts this lease from its first renewal.
-            process.in_doubt.end = process.in_doubt.end.max(now_ms + LEASE_MS / 20 + 3 * TICK_MS);
+            process.in_doubt.end =
+                process.in_doubt.end.max(now_ms + LEASE_MS / 20 + (2 + u64::from(self.reorders)) * TICK_MS);
         }
         // A call with a timeout of 0 never joins the line, so it can use a place that the store had to spare.
         let has_turn = timeout_ms > 0 || self.is_in_memory;

@@ -27,12 +27,10 @@ fn denial(jobs: &Concurrency) -> Decision {
 for_stores!(leases_conform: memory, folder, redis, cluster, postgres);
 fn leases_conform(kind: Kind) {
     let store = Store::start(kind);
-    // On a busy machine, the default deadline would let the local fallback decide.
-    let options = || store.options().deadline(MINUTE);
-    handles_and_views_share_leases(&options());
-    waiting_is_fifo_and_can_be_cancelled(&options());
-    threads_never_exceed_the_limit(&options());
-    clearing_invalidates_leases(&options());
+    handles_and_views_share_leases(&store.options());
+    waiting_is_fifo_and_can_be_cancelled(&store.options());
+    threads_never_exceed_the_limit(&store.options());
+    clearing_invalidates_leases(&store.options());
     assert_eq!(store.warnings("log"), [""; 0]);
 }
 
@@ -94,7 +92,7 @@ fn clearing_invalidates_leases(options: &Options) {
 for_stores!(a_lease_returns_after_a_reset: folder, redis, cluster, postgres);
 fn a_lease_returns_after_a_reset(kind: Kind) {
     let store = Store::start(kind);
-    let jobs = store.options().deadline(MINUTE).open_concurrency(1, Some(1_000)).unwrap();
+    let jobs = store.options().open_concurrency(1, Some(1_000)).unwrap();
     jobs.ready(MINUTE).wait().unwrap();
     let _lease = jobs.acquire("ada", MINUTE).wait().unwrap();
     for _ in 0..2 {
@@ -106,7 +104,7 @@ fn a_lease_returns_after_a_reset(kind: Kind) {
 for_stores!(leases_follow_a_test_clock: memory, folder, redis);
 fn leases_follow_a_test_clock(kind: Kind) {
     let (store, clock) = (Store::start(kind), ManualClock::default());
-    let jobs = open(&store.options().deadline(MINUTE).clock(clock.clone()), 1);
+    let jobs = open(&store.options().clock(clock.clone()), 1);
     let _lease = jobs.try_acquire("ada").wait().unwrap();
     let waiter = jobs.acquire("ada", 100 * MINUTE);
     clock.advance(7_200_000).unwrap();
