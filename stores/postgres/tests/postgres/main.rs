@@ -22,6 +22,11 @@ async fn skip(seconds: u64) {
     resume();
 }
 
+/// Returns the `host:port` of a test server's URL.
+fn host_of(url: &str) -> &str {
+    url.split(['@', '/']).nth(3).unwrap()
+}
+
 /// Opens a limit with a connection of its own, as another process would.
 fn open(url: &str, limit: &str) -> Arc<dyn Counts> {
     Postgres::new(url).unwrap().open("api", &Policy::parse_stack(limit).unwrap()).unwrap()

@@ -1,6 +1,6 @@
 //! Locks, cleanup and unusual rows.
 
-use crate::{open, skip};
+use crate::{host_of, open, skip};
 use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_testkit::{PostgresServer, until};
@@ -35,7 +35,7 @@ async fn overlapping_batches_create_the_tables_once_and_count_exactly_under_unus
 
 /// Starts a proxy and returns its URL. It holds each reply about a missing table until the test drops that reply's gate.
 async fn hold_missing_tables(url: &str, gates: mpsc::UnboundedSender<oneshot::Sender<()>>) -> String {
-    let host = url.split(['@', '/']).nth(3).unwrap().to_owned();
+    let host = host_of(url).to_owned();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = url.replace(&host, &listener.local_addr().unwrap().to_string());
     tokio::spawn(async move {
@@ -78,7 +78,7 @@ async fn a_late_error_from_before_the_tables_were_created_is_not_taken_for_a_res
 #[ignore = "needs postgres"]
 async fn a_late_login_with_the_other_reading_of_a_url_does_not_move_the_process_to_other_counters() {
     let servers = [(); 2].map(|()| PostgresServer::start(&[]));
-    let [literal, alternative] = servers.each_ref().map(|server| server.url.split(['@', '/']).nth(3).unwrap());
+    let [literal, alternative] = servers.each_ref().map(|server| host_of(&server.url));
     let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = servers[0].url.replace(literal, &proxy.local_addr().unwrap().to_string());
     let url = format!("{url}?sslmode=disable&port={}", alternative.split_once(':').unwrap().1);

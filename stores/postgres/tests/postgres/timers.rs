@@ -1,6 +1,6 @@
 //! What happens after many seconds. The tests move tokio's clock.
 
-use crate::{open, skip};
+use crate::{host_of, open, skip};
 use futures_util::future::join_all;
 use ratelimit_core::driver::{Failure, Operation, Query, Times};
 use ratelimit_core::{AsKey, Policy};
@@ -73,7 +73,7 @@ async fn fewer_than_ten_logins_are_rejected_in_150_seconds() {
         let log = "pg_read_file(current_setting('data_directory') || '/../log')";
         let count = format!("SELECT count(*) FROM regexp_matches({log}, '{logged}', 'g')");
         let rejected = || server.run(&count).parse::<u32>().unwrap();
-        let host = server.url.split(['@', '/']).nth(3).unwrap();
+        let host = host_of(&server.url);
         let wrong = server.url.replace("hunter2", "rotated");
         for hosts in [3, 1] {
             let (url, before) = (wrong.replace(host, &vec![host; hosts].join(",")), rejected());
@@ -168,7 +168,7 @@ async fn simultaneous_rejections_pause_logins_for_at_most_150_seconds() {
 async fn failure_of_stopped_hosts(sql: &str) -> Failure {
     const DEADLINE_MS: u64 = 60_000;
     let server = PostgresServer::start(&[]);
-    let host = server.url.split(['@', '/']).nth(3).unwrap();
+    let host = host_of(&server.url);
     let store = Postgres::existing(&server.url.replace(host, &format!("{host},{host}"))).unwrap();
     server.run(inspect::migration().split("--").next().unwrap());
     let policies = Policy::parse_stack(LIMIT).unwrap();
