@@ -106,8 +106,8 @@ impl Places {
         grant: Option<Decision>,
         sent_ms: u64,
     ) -> Acquired {
-        // After an outage the store may not count this process's leases yet. Those on a request's timer cannot correct
-        // it, because a worker cancels requests without releasing them.
+        // A grant must also fit beside this process's leases, which the store may not count yet after an outage.
+        // Edge workers, where no shared renewer runs, skip this: a cancelled request leaves its lease in the ledger.
         let is_bounded = turn.is_some() || (grant.is_some() && self.schedule.is_running());
         let limit = if is_bounded { self.limit } else { u32::MAX };
         let added = self.ledger.add(key, limit, turn.map(|turn| turn.1), self.wide.settings().max_identities);

@@ -158,11 +158,12 @@ impl Worker {
         let (deadline_ms, recall) = (batch.deadline_ms, Arc::clone(&batch.recall));
         let stall_ms = (deadline_ms / 4 * 3).max(self.batch_ms.min(4_000) / 4 * 5 + 50);
         self.context.health.asked(now_ms());
-        // Only the login tells a full pooler from a dead server. If it may not fit into the rest of the deadline, it
-        // gets a whole one, and the fallback decides meanwhile, also for the calls that began in this millisecond.
+        // After a stall, a new login distinguishes a full pooler from a dead server. If that login may outlast the
+        // deadline, the server counts as busy meanwhile, so callers use the fallback instead of failing open.
         let may_be_late = stall_ms + 2 * self.login_ms > deadline_ms || self.context.url.servers.len() > 1;
         let presume_busy = |health: &Health| {
             if may_be_late && !health.is_troubled() {
+                // The extra millisecond includes the calls that began in the current one.
                 health.answered(now_ms() + 1, true);
             }
         };
