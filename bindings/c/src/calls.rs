@@ -8,6 +8,7 @@ use crate::limiter::{fast_path, live, ratelimit_limiter};
 use crate::memory::{self, Items, OutPtr};
 use crate::status::ratelimit_status;
 use crate::store::Store;
+use crate::warning::reported;
 use ratelimit_core::driver::Operation;
 use ratelimit_core::{Decision, Field, KeyRef};
 
@@ -132,15 +133,17 @@ fn decide(
     now_ms: u64,
     out: OutPtr<ratelimit_decision>,
 ) -> Result<(), Failure> {
-    let Some(limiter) = store.handle.memory() else {
+    let decided = if take
+        && now_ms == RATELIMIT_NOW
+        && let Some(limiter) = store.handle.in_memory()
+    {
+        // Core reads the clock itself, at the best moment.
+        limiter.check_with(key, cost, |warn| reported(store.callbacks.on_warning, warn))
+    } else if let Some(limiter) = store.handle.memory() {
+        if take { limiter.check_at(key, now_ms, cost) } else { limiter.peek_at(key, time(limiter, now_ms), cost) }
+    } else {
         out.put((&store.block(move |handle| handle.decide(key, cost, take, given_time(now_ms)))?).into());
         return Ok(());
-    };
-    let decided = match (take, now_ms) {
-        // Core reads the clock itself, at the best moment.
-        (true, RATELIMIT_NOW) => limiter.check_cost(key, cost),
-        (true, _) => limiter.check_at(key, now_ms, cost),
-        (false, _) => limiter.peek_at(key, time(limiter, now_ms), cost),
     };
     out.put(ratelimit_decision::in_memory(&decided?));
     Ok(())

@@ -19,7 +19,7 @@ impl InMemory<'_> {
     #[inline(always)]
     pub fn check(self, key: KeyRef<'_>) -> Decision {
         let decision = self.limiter.check(key);
-        self.count(&decision);
+        self.count(&decision, |warn| warn());
         decision
     }
 
@@ -29,15 +29,21 @@ impl InMemory<'_> {
     /// If the cost is out of range.
     #[inline(always)]
     pub fn check_cost(self, key: KeyRef<'_>, cost: u64) -> Result<Decision, Error> {
-        self.limiter.check_cost(key, cost).inspect(|decision| self.count(decision))
+        self.check_with(key, cost, |warn| warn())
+    }
+
+    /// As `check_cost`, but a full store warns inside `scope`, so a binding need not collect warnings on every check.
+    #[inline(always)]
+    pub fn check_with(self, key: KeyRef<'_>, cost: u64, scope: impl FnOnce(&dyn Fn())) -> Result<Decision, Error> {
+        self.limiter.check_cost(key, cost).inspect(|decision| self.count(decision, scope))
     }
 
     #[inline(always)]
-    fn count(self, decision: &Decision) {
+    fn count(self, decision: &Decision, scope: impl FnOnce(&dyn Fn())) {
         if let Some(supervisor) = self.supervisor {
             supervisor.count(decision, None);
             if decision.kind == Kind::Saturated {
-                supervisor.warn_of_full_store();
+                scope(&|| supervisor.warn_of_full_store());
             }
         }
     }

@@ -57,6 +57,24 @@ fn every_address_shares_counts_and_keeps_waits_in_order() {
 }
 
 #[test]
+fn handles_on_a_memory_url_have_their_own_stats_lockouts_and_warnings() {
+    let (sender, warnings) = channel();
+    let options = [("name", "own"), ("store", "memory://"), ("max_identities", "1"), ("lockout_ms", "172800000")];
+    let (plain, locking) = (with(warning_to(&sender), &options[..3]), with(config(&DAILY), &options));
+    let decisions = [plain, plain, plain, locking, plain].map(|limiter| check(limiter, &key(b"ada"), RATELIMIT_NOW));
+    let blocked = (1, 16);
+    assert_eq!(decisions.map(|made| (made.kind, made.reserved)), [(0, 0), (0, 0), (1, 0), blocked, blocked]);
+
+    assert_eq!(check(plain, &key(b"bob"), RATELIMIT_NOW).kind, 2);
+    assert!(warnings.try_iter().any(|text| text.contains("is full")), "it warns before the check returns");
+    let mut stats = ratelimit_stats_t { allowed: 0, denied: 0, saturated: 0, exceeds_limit: 0 };
+    // SAFETY: each pointer is to what it says.
+    assert_eq!(unsafe { ratelimit_stats(plain, &mut stats) }, RATELIMIT_OK);
+    assert_eq!(stats, ratelimit_stats_t { allowed: 2, denied: 2, saturated: 1, exceeds_limit: 0 });
+    [plain, locking].into_iter().for_each(free);
+}
+
+#[test]
 fn a_wrong_option_is_named() {
     for (name, value, expected) in [
         ("deadline", "5", "unknown option deadline; expected one of "),
