@@ -13,7 +13,7 @@ from .._limiter import Limiter
 from .._shared import SharedLimiter
 from ..exception import RateLimitException
 from ._named import shared_by_name
-from ._report import report_if_dropped, report_once
+from ._report import report_once
 from ._request import ScopeRequest
 from ._targets import check_target
 from .exchange import FINISHED, NAME, Denial, Exchange
@@ -164,8 +164,7 @@ class RateLimitMiddleware:
         self.limit = None
         """The application-wide `RateLimit`, or None."""
         self._error: Exception | None = None
-        self._on_first_use = None
-        self._creates_limiter = not isinstance(limit, (RateLimit, Limiter, SharedLimiter, Concurrency))
+        self._must_share_rule = not isinstance(limit, (RateLimit, Limiter, SharedLimiter, Concurrency))
         if limit is None and not options:
             report_once(LIMIT_IS_NONE)
         try:
@@ -179,16 +178,13 @@ class RateLimitMiddleware:
             self._error = error
         if self.limit is not None:
             self.limit._mark(self)
-            self._on_first_use = report_if_dropped(self, "app = limit.asgi(app), or use app.add_middleware")
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        if on_first_use := self._on_first_use:
-            self._on_first_use = None
-            on_first_use()
-            if self.limit and self._creates_limiter:
-                self.limit._rule = shared_by_name(self.limit._rule, scope)
-                # Keeps the application's id from being reused while its limit is known by it.
-                self._application = scope.get("app")
+        if self._must_share_rule and self.limit:
+            self._must_share_rule = False
+            self.limit._rule = shared_by_name(self.limit._rule, scope)
+            # Keeps the application's id from being reused while its limit is known by it.
+            self._application = scope.get("app")
         if self._error is not None:
             if scope["type"] == "lifespan":
                 await receive()

@@ -8,7 +8,6 @@ from .._guard import RateLimited
 from ..exception import RateLimitException
 from ._function import run
 from ._held_body import holding, release
-from ._report import report_if_dropped
 from ._request import EnvironRequest
 from ._rule import Rule
 from ._targets import check_target
@@ -34,12 +33,8 @@ class WsgiMiddleware:
         limit._require(require_no_routes, "WSGI")
         self.app = app
         self.limit = limit
-        self._on_first_use: Callable[[], object] | None = report_if_dropped(self, "app = limit.wsgi(app)")
 
     def __call__(self, environ: Environ, start_response: StartResponse) -> Iterable[bytes]:
-        if on_first_use := self._on_first_use:
-            self._on_first_use = None
-            on_first_use()
         exchange = environ.get(NAME)
         if exchange is None:
             exchange = environ[NAME] = Exchange()

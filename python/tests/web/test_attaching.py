@@ -1,7 +1,6 @@
 """A limit that is attached in a wrong way works, stops the start, or warns. Tests can turn limits off."""
 
 import asyncio
-import gc
 import subprocess
 import sys
 from pathlib import Path
@@ -14,7 +13,7 @@ from django.utils.decorators import method_decorator
 from django.views import View
 from fastapi import Depends, FastAPI, Response
 from flask import Blueprint, Flask
-from interfaces import INTERFACES, Request, ask_wsgi, call, django_site, environ_of, passed, warns
+from interfaces import INTERFACES, Request, ask_wsgi, django_site, environ_of, passed, warns
 from serving import PATIENCE_S, serve
 
 from ratelimit import testing
@@ -51,30 +50,6 @@ def test_a_decorator_above_the_route_is_reported(caplog: Any) -> None:
     with warns(caplog, "not_attached"):
         assert passed(app, "/limited") == 2
     assert "the view group.above is off" in caplog.text
-
-
-def test_a_middleware_that_is_thrown_away_is_reported(caplog: Any) -> None:
-    flask, fastapi = Flask("app"), FastAPI()
-    with warns(caplog, "not_attached", "not_attached"):
-        RateLimit(TWO).wsgi(flask.wsgi_app)
-        RateLimitMiddleware(fastapi, TWO)
-    with warns(caplog):
-        call(RateLimit(TWO).wsgi(flask.wsgi_app))
-        call(RateLimitMiddleware(fastapi, TWO))
-        never_asked = RateLimit(TWO).asgi(fastapi)
-        del never_asked
-
-
-def test_a_collected_application_is_not_reported(caplog: Any) -> None:
-    def create(before: Any) -> Any:
-        return before(), RateLimitMiddleware(app, TWO)
-
-    app = FastAPI()
-    with warns(caplog):
-        cycle = [create(list)]
-        cycle.append(cycle)
-        del cycle
-        create(gc.collect)
 
 
 @pytest.mark.parametrize("server", ["wsgi", "asgi"])
