@@ -2,7 +2,9 @@
 
 import socket
 import sys
+import urllib.request
 from collections.abc import Callable
+from contextlib import suppress
 from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
@@ -31,7 +33,11 @@ class InnerTransports:
         self._default_class = default_class
         self._warn = warn
         # A client ignores the environment once it is given a transport. Each library reads NO_PROXY in its own way.
-        self._proxies = {each.__name__: each._utils.get_environment_proxies() for each in LIBRARIES if given is None}
+        self._environment = urllib.request.getproxies() if given is None else {}
+        self._proxies: dict[str, dict[str, str | None]] = {}
+        for library in LIBRARIES if given is None else ():
+            with suppress(Exception):
+                self._proxies[library.__name__] = library._utils.get_environment_proxies()
         self._routes: dict[str, list[tuple[Any, str | None]]] = {}
         self._defaults: dict[tuple[str, str | None], Any] = {}
         if retries := getattr(getattr(given, "_pool", None), "_retries", 0):
@@ -43,10 +49,13 @@ class InnerTransports:
             return self._given
         name = type(request.url).__module__.partition(".")[0]
         library = sys.modules[name]
-        if name not in self._routes:
-            routes = [(library._utils.URLPattern(pattern), proxy) for pattern, proxy in self._proxies[name].items()]
-            self._routes[name] = sorted(routes, key=lambda route: route[0])
-        proxy = next((proxy for pattern, proxy in self._routes[name] if pattern.matches(request.url)), None)
+        try:
+            if name not in self._routes:
+                routes = [(library._utils.URLPattern(pattern), proxy) for pattern, proxy in self._proxies[name].items()]
+                self._routes[name] = sorted(routes, key=lambda route: route[0])
+            proxy = next((proxy for pattern, proxy in self._routes[name] if pattern.matches(request.url)), None)
+        except (AttributeError, KeyError, TypeError):
+            proxy = self._urllib_proxy(request.url)
         if (name, proxy) not in self._defaults:
             # With a connection limit, requests would queue after they have their permits, and then leave in a burst.
             limits = library.Limits(max_connections=None, max_keepalive_connections=MAX_IDLE_CONNECTIONS)
@@ -54,6 +63,16 @@ class InnerTransports:
             # Threads may race here. The transport that loses has no connections yet.
             self._defaults.setdefault((name, proxy), created)
         return self._defaults[name, proxy]
+
+    def _urllib_proxy(self, url: Any) -> str | None:
+        """Selects the proxy for a library whose private helpers have changed."""
+        proxy = self._environment.get(url.scheme) or self._environment.get("all")
+        if proxy and "no" in self._environment:
+            self._warn("no_proxy", "urllib's rules for NO_PROXY apply, not httpx's; upgrade ratelimit-rs")
+            host = f"{url.host}:{url.port}" if url.port else url.host
+            if urllib.request.proxy_bypass_environment(host, self._environment):  # type: ignore[attr-defined]
+                return None
+        return f"http://{proxy}" if proxy and "://" not in proxy else proxy
 
     def warn_if_full(self) -> None:
         """Warns if the next request has to queue in the pool of the user's transport."""

@@ -124,6 +124,32 @@ def test_the_proxies_of_the_environment(open_client: Open, api: Api, monkeypatch
 
 
 @pytest.mark.parametrize("library", [httpx, httpx2])
+@pytest.mark.parametrize("helper", ["", ".get_environment_proxies", ".URLPattern", ".URLPattern.matches"])
+def test_proxies_apply_without_a_private_helper(
+    library: Any, helper: str, api: Api, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.delattr(f"{library.__name__}._utils{helper}")
+    monkeypatch.delenv("no_proxy")
+    url = f"http://localhost:{api.server_port}/"
+    for environment, path in [
+        ({}, "/"),
+        ({"https_proxy": api.url}, "/"),
+        ({"http_proxy": api.url}, url),
+        ({"all_proxy": api.url.removeprefix("http://")}, url),
+        ({"http_proxy": api.url, "no_proxy": "a.example,localhost:1"}, url),
+        ({"http_proxy": api.url, "no_proxy": "a.example,localhost"}, "/"),
+    ]:
+        with monkeypatch.context() as patch:
+            for name, value in environment.items():
+                patch.setenv(name, value)
+            transport = PacedTransport(Limiter("5/day"), timeout=0)
+        caplog.clear()
+        with library.Client(transport=transport) as client:
+            assert (client.get(url).status_code, api.paths[-1]) == (200, path), environment
+        assert ("no_proxy: " in caplog.text) == ("no_proxy" in environment)
+
+
+@pytest.mark.parametrize("library", [httpx, httpx2])
 @pytest.mark.slow
 def test_no_request_queues_for_a_connection(library: Any, api: Api) -> None:
     async def main() -> list[Any]:
