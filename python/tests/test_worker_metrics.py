@@ -143,6 +143,12 @@ def test_a_process_reports_later_limiters_and_its_cluster_and_at_exit_only_count
         ("REGISTRY.register(collector())", "MultiProcessCollector(registry)"),
         ("REGISTRY.register(collector())", "registry = REGISTRY"),
         ("pass", "MultiProcessCollector(registry); registry.register(collector())"),
+        ("register(dict(api=api)); prometheus.sys = None", "registry = REGISTRY"),
+        ("pass", "register(dict(api=api), registry); MultiProcessCollector(registry)"),
+        (
+            "both = CollectorRegistry(); register(dict(api=api), both); MultiProcessCollector(both)",
+            "registry = both.restricted_registry(['ratelimit_decisions_total'])",
+        ),
     ],
 )
 def test_a_collector_gives_each_total_once_however_it_is_scraped(at_start: str, per_scrape: str) -> None:
@@ -151,7 +157,8 @@ def test_a_collector_gives_each_total_once_however_it_is_scraped(at_start: str, 
         from prometheus_client import REGISTRY, CollectorRegistry
         from prometheus_client.multiprocess import MultiProcessCollector
         from ratelimit import Limiter
-        from ratelimit.metrics.prometheus import LimiterCollector
+        from ratelimit.metrics import prometheus
+        from ratelimit.metrics.prometheus import LimiterCollector, register
 
         def collector():
             return LimiterCollector(dict(api=api))

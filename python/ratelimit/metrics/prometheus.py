@@ -33,8 +33,6 @@ from ._multiprocess import publisher
 def register(limiters: Mapping[str, Handle | Concurrency], registry: CollectorRegistry = REGISTRY) -> None:
     """Reports the limiters' statistics to Prometheus, from one process or from several workers. Call it once.
 
-    It is short for `registry.register(LimiterCollector(limiters))`.
-
     Args:
         limiters: The limiters, keyed by the value of their `limiter` label. Entries can be added later.
         registry: The registry. Defaults to the global one.
@@ -43,7 +41,13 @@ def register(limiters: Mapping[str, Handle | Concurrency], registry: CollectorRe
         TypeError: A value is not a limiter. For a `RateLimit`, pass its `limiter`.
         ValueError: The registry has limiters already.
     """
-    registry.register(LimiterCollector(limiters))
+    collector = LimiterCollector(limiters)
+    collector._registry = registry
+    registry.register(collector)
+
+
+def _reads_files(registry: object) -> bool:
+    return any(isinstance(one, MultiProcessCollector) for one in list(getattr(registry, "_collector_to_names", ())))
 
 
 class LimiterCollector(Collector):
@@ -76,6 +80,7 @@ class LimiterCollector(Collector):
     def __init__(self, limiters: Mapping[str, Handle | Concurrency]) -> None:
         _validate(limiters)
         self._limiters = limiters
+        self._registry: CollectorRegistry | None = None
         if publisher is not None:
             publisher.add(limiters)
 
@@ -83,9 +88,10 @@ class LimiterCollector(Collector):
         """Yields the current metrics. Other threads may add limiters concurrently."""
         if publisher is None:
             return self._own_metrics()
-        # A registry that also reads the files would report each series twice. Only the stack shows the caller.
-        collectors = getattr(sys._getframe(1).f_locals.get("self"), "_collector_to_names", ())
-        return iter(() if any(isinstance(one, MultiProcessCollector) for one in collectors) else publisher.totals())
+        # A scrape that also reads the files would report each series twice. One that is filtered by name skips them,
+        # even if its registry has them, and only the stack shows which kind is running.
+        may_repeat = self._registry is None or _reads_files(self._registry)
+        return iter(() if may_repeat and _reads_files(sys._getframe(1).f_locals.get("self")) else publisher.totals())
 
     def _own_metrics(self) -> Iterator[Metric]:
         decisions = CounterMetricFamily(DECISIONS, DECISIONS_SAYS, labels=["limiter", "kind"])
