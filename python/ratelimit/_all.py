@@ -18,7 +18,7 @@ IMMUTABLE = frozenset((str, int, bytes))
 
 @dataclass(frozen=True)
 class AllDecisions:
-    """The result of `check_all` and `consume_all`. It is truthy if every part was allowed.
+    """The result of `check_all` and `consume_all`. Test `allowed`, which is also its truth value.
 
     Each part of an allowed result is open until `settle` or `cancel` closes it, so no part is corrected twice, even
     by concurrent threads. Without either call the estimate stays. A pickled or deep copy has no open parts.
@@ -35,7 +35,7 @@ class AllDecisions:
     decisions: Decisions
     """One decision per part, in order. Empty after a denial."""
     refusal: Decision | None
-    """The denial with the longest wait, or None if every part was allowed."""
+    """The denial with the longest wait, or None if every part was allowed. Both are falsy, so test `allowed`."""
     index: int | None
     """The index of the part that `refusal` belongs to, or None if every part was allowed."""
 
