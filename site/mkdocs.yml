@@ -96,5 +96,6 @@ nav:
   - Internals:
       - ARCHITECTURE.md
       - CONTRIBUTING.md
+      - docs/internals/releasing.md
       - docs/internals/*
       - Design decisions: [docs/decisions/*]

@@ -1,6 +1,6 @@
 # Builds the npm package and one addon package for each platform, installs and runs them there, and publishes them for a tag.
 #
-# The platforms are those of `node/build/platforms.mjs`. CONTRIBUTING.md describes the first release, which is
+# The platforms are those of `node/build/platforms.mjs`. docs/internals/releasing.md describes the first release, which is
 # published by hand.
 name: npm
 
