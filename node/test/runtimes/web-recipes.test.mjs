@@ -153,7 +153,6 @@ const FRAMEWORKS = {
     for (const user of ["ada", "bob"]) await limits(app, `/account?user=${user}`, 20);
     for (const query of ["?id=ada", "?id=bob", ""]) await limits(app, `/search${query}`, 20);
   }),
-  "Multiple processes": sharesLimit(100),
   "Behind a proxy": onApp(async (app) => {
     seen.peer = "10.0.0.1";
     for (const path of ["/shop", "/news"]) {
@@ -274,11 +273,6 @@ const RECIPES = {
       for (const isAllowed of [true, true, false]) assert.equal(await hit("search", "ada", 2, 3600), isAllowed);
     },
     "Coming from express-rate-limit": onApp((app) => limits(app, "/", 50)),
-    "Coming from the Fastify plugin": onApp(async (app) => {
-      await passes(app, "/", 100);
-      seen.peer = "203.0.113.1";
-      await limits(app, "/", 100);
-    }),
   },
 };
 

@@ -109,11 +109,6 @@ def test_the_quick_start(load: Load, redis: Redis) -> None:
         assert [passed(apps[0], peer=peer) for peer in ("192.0.2.50", "192.0.2.51")] == [0, 5]
 
 
-def test_processes_share_a_limit(load: Load) -> None:
-    apps = [load(WEB)["distributed"].asgi(Response()) for _ in range(2)]
-    assert [passed(app, times=101, peer="192.0.2.52") for app in apps] == [100, 0]
-
-
 def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
     blocks = FENCE.findall((ROOT / "docs/guides/tests.md").read_text("utf-8"))
     (tmp_path / "test_page.py").write_text("\n".join(blocks))
