@@ -385,7 +385,8 @@ typedef struct {
 } ratelimit_option;
 
 /**
- * The configuration of a limiter. Start from RATELIMIT_CONFIG_INIT, which sets `size` and `max_identities`.
+ * The configuration of a limiter. Start from RATELIMIT_CONFIG_INIT. Without the macro, zero the struct
+ * and set `size`, `max_identities` = 100000 and `refusal_memory_ms` = 1000.
  *
  * ratelimit_new copies the config and its policies, so you may free them afterwards.
  */
@@ -610,7 +611,7 @@ typedef struct {
 
 /**
  * Controls how a client's IP address is found and turned into a key. Start from RATELIMIT_HTTP_CLIENT_OPTIONS_INIT,
- * which trusts no proxy.
+ * which trusts no proxy. Without the macro, zero the struct and set `size` and `ipv6_prefix` = 64.
  */
 typedef struct {
   /** sizeof(ratelimit_http_client_options). */
@@ -640,7 +641,7 @@ typedef struct {
 
 /**
  * A limiter's decision about a request, and how responses report the limiter. Start from RATELIMIT_HTTP_LIMIT_INIT,
- * then set policies and decision.
+ * then set policies and decision. Without the macro, zero the struct and also set `size` and `saturated_status` = 429.
  */
 typedef struct {
   /** sizeof(ratelimit_http_limit). */
@@ -693,8 +694,8 @@ typedef struct {
 } ratelimit_http_response;
 
 /**
- * The settings for joining a cluster. Start from RATELIMIT_CLUSTER_CONFIG_INIT, which sets `size` and
- * `max_identities`. Strings are UTF-8, and a length of 0 selects the default.
+ * The settings for joining a cluster. Start from RATELIMIT_CLUSTER_CONFIG_INIT. Without the macro, zero the
+ * struct and set `size` and `max_identities` = 100000. Strings are UTF-8, and a length of 0 selects the default.
  */
 typedef struct {
   /** sizeof(ratelimit_cluster_config). */

@@ -9,7 +9,7 @@ use ratelimit_core::http::{ClientOptions, TrustedProxies};
 use ratelimit_core::{Error, Field};
 
 /// Controls how a client's IP address is found and turned into a key. Start from RATELIMIT_HTTP_CLIENT_OPTIONS_INIT,
-/// which trusts no proxy.
+/// which trusts no proxy. Without the macro, zero the struct and set `size` and `ipv6_prefix` = 64.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct ratelimit_http_client_options {

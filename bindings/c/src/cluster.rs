@@ -18,8 +18,8 @@ pub struct ratelimit_cluster {
     _opaque: (),
 }
 
-/// The settings for joining a cluster. Start from RATELIMIT_CLUSTER_CONFIG_INIT, which sets `size` and
-/// `max_identities`. Strings are UTF-8, and a length of 0 selects the default.
+/// The settings for joining a cluster. Start from RATELIMIT_CLUSTER_CONFIG_INIT. Without the macro, zero the
+/// struct and set `size` and `max_identities` = 100000. Strings are UTF-8, and a length of 0 selects the default.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct ratelimit_cluster_config {

@@ -34,7 +34,8 @@ pub enum ratelimit_on_store_error {
     RATELIMIT_ON_STORE_ERROR_LOCAL = 2,
 }
 
-/// The configuration of a limiter. Start from RATELIMIT_CONFIG_INIT, which sets `size` and `max_identities`.
+/// The configuration of a limiter. Start from RATELIMIT_CONFIG_INIT. Without the macro, zero the struct
+/// and set `size`, `max_identities` = 100000 and `refusal_memory_ms` = 1000.
 ///
 /// ratelimit_new copies the config and its policies, so you may free them afterwards.
 #[repr(C)]

@@ -26,7 +26,7 @@ pub enum ratelimit_http_style {
 }
 
 /// A limiter's decision about a request, and how responses report the limiter. Start from RATELIMIT_HTTP_LIMIT_INIT,
-/// then set policies and decision.
+/// then set policies and decision. Without the macro, zero the struct and also set `size` and `saturated_status` = 429.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct ratelimit_http_limit {
