@@ -136,7 +136,7 @@ def api_files(config: MkDocsConfig) -> Iterator[File]:
         for directory, crate in published_crates().items()
     )
     intro = (
-        "`Limiter` is in `ratelimit-core`, `Handle` in `ratelimit-any`, and the middleware in `ratelimit-tower`. "
+        "Start with `ratelimit-any` for the limiters, and `ratelimit-tower` for the middleware. "
         "These pages have their own search, which also covers the workspace's unpublished crates."
     )
     content = f"# Rust API\n\n{intro}\n\n| crate | description |\n|---|---|\n{rows}"

@@ -1,8 +1,8 @@
 //! A thread-safe, in-memory rate limiter with fixed window, token bucket and exact sliding window algorithms, and
 //! bounded memory.
 //!
-//! Start with [`Limiter`]. For a distributed limit, use `Handle` from the `ratelimit-any` crate. For axum, tonic or
-//! hyper middleware, use `ratelimit-tower`.
+//! Most applications use `ratelimit-any`, which re-exports [`Limiter`] and adds stores, or `ratelimit-tower`, the
+//! middleware for axum, tonic and hyper. If you need neither a store nor middleware, this crate is enough:
 //!
 //! ```
 //! use ratelimit_core::{Limiter, Policy};

@@ -8,7 +8,7 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-const OK: &str = "# Ok::<(), ratelimit_core::Error>(())\n";
+const OK: &str = "# Ok::<(), Box<dyn std::error::Error>>(())\n";
 
 fn main() -> Result<(), Box<dyn Error>> {
     let root = Path::new(&env::var("CARGO_MANIFEST_DIR")?).join("../..");

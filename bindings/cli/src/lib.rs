@@ -1,7 +1,7 @@
 //! The `ratelimit` CLI.
 //!
 //! It replays access logs against limits, explains policy strings, checks a store and manages its keys.
-//! [`ratelimit_core`] makes all decisions. [`run`] is the only entry point.
+//! [`run`] is the only entry point. To limit a Rust program, use `ratelimit-any` or the middleware `ratelimit-tower`.
 
 #![forbid(unsafe_code)]
 

@@ -23,16 +23,8 @@ use tower_layer::Layer;
 /// Nested limits all apply, outermost first. If one denies the request, the inner ones are not checked and the outer
 /// ones are rolled back.
 ///
-/// ```
-/// use ratelimit_core::Limiter;
-/// use ratelimit_core::http::{ClientOptions, TermsOptions};
-/// use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
-///
-/// let limiter: Limiter = "100/minute".parse()?;
-/// let limited = Limited::new(limiter, &TermsOptions::default())?;
-/// let layer = RateLimitLayer::new(limited, KeyFrom::ip(&ClientOptions::default())?);
-/// # Ok::<(), ratelimit_core::Error>(())
-/// ```
+/// Start with [`from_handle`](Self::from_handle), as [the crate's example](crate) does. [`shared`](Self::shared) also
+/// takes header options, and [`try_choose_shared`](Self::try_choose_shared) selects a limit per request.
 #[derive(Clone)]
 pub struct RateLimitLayer(pub(crate) Arc<Settings>);
 

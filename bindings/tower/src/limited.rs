@@ -24,9 +24,8 @@ impl Limited {
     /// If a policy name or `saturated_status` is invalid. The error says which.
     ///
     /// ```
-    /// use ratelimit_core::Limiter;
-    /// use ratelimit_core::http::TermsOptions;
-    /// use ratelimit_tower::Limited;
+    /// use ratelimit_any::Limiter;
+    /// use ratelimit_tower::{Limited, TermsOptions};
     ///
     /// let limiter: Limiter = "5/second; 1000/day".parse()?;
     /// let names = vec!["burst".to_owned(), "daily".to_owned()];
@@ -48,9 +47,8 @@ impl Limited {
     /// If the policy string is invalid, or has different algorithms, windows or buckets.
     ///
     /// ```
-    /// use ratelimit_core::Limiter;
-    /// use ratelimit_core::http::{ClientOptions, TermsOptions};
-    /// use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
+    /// use ratelimit_any::Limiter;
+    /// use ratelimit_tower::{ClientOptions, KeyFrom, Limited, RateLimitLayer, TermsOptions};
     ///
     /// #[derive(Clone)]
     /// struct Plan(String);

@@ -16,8 +16,7 @@ const NO_RUNTIME: &str = "refund_failed: a refund to a store needs a task of its
 /// A refund in flight that its response waits for.
 pub(crate) type PendingRefund = BoxFuture<'static, ()>;
 
-/// A limiter whose counters several processes share. With the `shared` feature, `ratelimit_any::Handle` implements it,
-/// as do the older limiters of `ratelimit-shared` and `ratelimit-host`.
+/// A limiter whose counters several processes share. `ratelimit_any::Handle` implements it.
 ///
 /// Implementations handle store failures themselves: a check always produces a decision, and a refund reports no error.
 pub trait SharedLimiter: Send + Sync + 'static {

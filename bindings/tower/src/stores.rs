@@ -14,17 +14,24 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 
 impl RateLimitLayer {
+    /// Creates a layer for a limit in any store, opened with [`Options`](crate::Options). Clients see the handle's
+    /// [name](Handle::name). Keep a clone of the handle to read its stats or to reset a key.
+    ///
+    /// # Errors
+    /// If the name is not valid in a header.
+    pub fn from_handle(handle: Handle, key: KeyFrom) -> Result<RateLimitLayer, Error> {
+        Ok(RateLimitLayer::shared(SharedLimited::from_handle(handle, &TermsOptions::default())?, key))
+    }
+
     /// Creates a layer backed by the store at a URL, such as `memory://`, `file:///run/app/limits` or
     /// `redis://cache:6379`. Layers with the same policy string, name and URL share counters. Clients see the name.
     ///
-    /// It uses the default options, so it fails open when the store is down. To use the local fallback, open a
-    /// [`Handle`] with `on_store_error` and pass it to [`SharedLimited::from_handle`].
+    /// It fails open when the store is down. For the local fallback, use [`from_handle`](Self::from_handle).
     ///
     /// # Errors
     /// If the policy string, the name or the URL is invalid, or the store's Cargo feature is disabled.
     pub fn open(limit: &str, name: &str, address: &str, key: KeyFrom) -> Result<RateLimitLayer, OpenError> {
-        let handle = Handle::open(limit, name, address)?;
-        Ok(RateLimitLayer::shared(SharedLimited::from_handle(handle, &TermsOptions::default())?, key))
+        Ok(RateLimitLayer::from_handle(Handle::open(limit, name, address)?, key)?)
     }
 }
 

@@ -9,25 +9,21 @@
 use axum::Router;
 use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::routing::{get, post};
-use ratelimit_core::http::{ClientOptions, TermsOptions};
-use ratelimit_core::{Error, Limiter};
-use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
+use ratelimit_tower::{ClientOptions, KeyFrom, OnStoreError, Options, RateLimitLayer};
+use std::error::Error;
 use std::net::SocketAddr;
 use tokio::net::TcpListener;
 use tower_http::cors::{Any, CorsLayer};
 
-fn limited(policy: &str, name: &str) -> Result<Limited, Error> {
-    let options = TermsOptions { names: vec![name.to_owned()], ..TermsOptions::default() };
-    Limited::new(policy.parse::<Limiter>()?, &options)
-}
-
-fn app() -> Result<Router, Error> {
+fn app() -> Result<Router, Box<dyn Error>> {
+    // To share the limits between processes, use a URL such as redis://cache:6379.
+    let named = |name| Options::new().name(name).address("memory://").on_store_error(OnStoreError::Local);
     // Behind a proxy or load balancer: ClientOptions { trusted_proxies: TrustedProxies::Hops(1), .. }.
     let by_ip = KeyFrom::ip(&ClientOptions::default())?;
-    let site = RateLimitLayer::new(limited("100/minute", "site")?, by_ip.clone());
+    let site = RateLimitLayer::from_handle(named("site").open_str("100/minute")?, by_ip.clone())?;
     // Successful logins are refunded, so only failures count.
-    let logins =
-        RateLimitLayer::new(limited("sliding 5/hour", "login")?, by_ip).refund_if(|status| status.is_success());
+    let logins = RateLimitLayer::from_handle(named("login").open_str("sliding 5/hour")?, by_ip)?
+        .refund_if(|status| status.is_success());
     let login = post(login).route_layer(logins);
     // CORS goes outside the rate limit, so that scripts on other origins can read denials too.
     let readable = ["retry-after", "ratelimit", "ratelimit-policy"].map(HeaderName::from_static);
@@ -45,7 +41,7 @@ async fn login(headers: HeaderMap) -> StatusCode {
 
 #[tokio::main]
 #[expect(clippy::print_stdout, reason = "it prints its address")]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() -> Result<(), Box<dyn Error>> {
     let address = std::env::args().nth(1).unwrap_or_else(|| "127.0.0.1:3000".to_owned());
     let listener = TcpListener::bind(address).await?;
     println!("listening on {}", listener.local_addr()?);

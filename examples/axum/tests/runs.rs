@@ -1,5 +1,7 @@
-//! The example runs and has the limits that it describes.
+//! The example and the quick start run, and have the limits that they describe.
 
+use ratelimit_testkit::redis;
+use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
@@ -11,7 +13,15 @@ struct Server {
 
 impl Server {
     fn start() -> Server {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_example-axum"));
+        Server::spawn(&mut Command::new(env!("CARGO_BIN_EXE_example-axum")))
+    }
+
+    fn quick_start(url: Option<&str>) -> Server {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quickstart"));
+        Server::spawn(command.env_remove("LIMITS").envs(url.map(|url| ("LIMITS", url))))
+    }
+
+    fn spawn(command: &mut Command) -> Server {
         let mut process = command.arg("127.0.0.1:0").stdout(Stdio::piped()).spawn().expect("the example starts");
         let mut line = String::new();
         let output = process.stdout.take().expect("its output is read");
@@ -27,6 +37,10 @@ impl Server {
         let mut answer = String::new();
         stream.read_to_string(&mut answer).expect("an answer comes");
         answer
+    }
+
+    fn six_statuses(&self) -> String {
+        [(); 6].map(|()| self.ask("GET / HTTP/1.1")["HTTP/1.1 ".len()..][..3].to_owned()).join(" ")
     }
 }
 
@@ -69,4 +83,33 @@ fn scripts_on_other_sites_can_read_refusals_and_preflights_cost_nothing() {
         assert!(answer.contains("\r\naccess-control-allow-origin: *\r\n"), "{answer}");
         assert!(answer.contains("\r\naccess-control-expose-headers: retry-after,ratelimit,ratelimit-policy\r\n"));
     }
+}
+
+#[test]
+fn the_quick_start_is_the_program_of_its_page_and_needs_only_the_crates_listed_there() {
+    let (page, source) = (include_str!("../../../docs/quickstart/rust.md"), include_str!("../src/quickstart.rs"));
+    let program = &source[source.find("use ").unwrap()..];
+    assert!(page.contains(&format!("```rust,no_run\n{program}```")), "the page has another program");
+    let dependencies = include_str!("../Cargo.toml").lines().skip_while(|line| *line != "[dependencies]").skip(1);
+    let names = dependencies.map_while(|line| Some(line.split_once(" = ")?.0));
+    let used: BTreeSet<_> = names.filter(|name| program.contains(&name.replace('-', "_"))).collect();
+    assert_eq!(used, page.lines().filter_map(|line| line.strip_prefix("cargo add ")?.split(' ').next()).collect());
+}
+
+#[test]
+fn the_quick_start_denies_the_sixth_request() {
+    let server = Server::quick_start(None);
+    assert_eq!(server.six_statuses(), "200 200 200 200 200 429");
+    assert!(server.ask("GET / HTTP/1.1").contains("\r\nratelimit-policy: \"api\";q=5;w=60\r\n"));
+}
+
+#[test]
+#[ignore = "needs redis"]
+fn the_quick_start_keeps_its_counters_in_redis_and_limits_locally_without_it() {
+    let redis = redis::Server::start("redis-server", &[]);
+    let url = redis.url();
+    assert_eq!(Server::quick_start(Some(&url)).six_statuses(), "200 200 200 200 200 429");
+    assert_eq!(Server::quick_start(Some(&url)).six_statuses(), "429 429 429 429 429 429");
+    drop(redis);
+    assert_eq!(Server::quick_start(Some(&url)).six_statuses(), "200 200 200 200 200 429");
 }

@@ -16,9 +16,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
-use ratelimit_any::{Handle, OnStoreError, Options};
-use ratelimit_cluster::{Cluster, ClusterConfig};
-use ratelimit_core::Policy;
+use ratelimit_any::{Cluster, ClusterConfig, Handle, OnStoreError, Options};
 use std::env;
 use std::error::Error;
 use std::sync::Arc;
@@ -31,7 +29,7 @@ async fn serve(visitors: &str, cluster: &str, others: &[String]) -> Result<(), B
     let cluster = Cluster::join(config)?;
     // If the cluster fails, this process keeps limiting by itself. The default would allow every request.
     let options = Options::new().name("site").store(Arc::new(cluster.clone())).on_store_error(OnStoreError::Local);
-    let limiter = options.open(&Policy::parse_stack("1000/day")?)?;
+    let limiter = options.open_str("1000/day")?;
     let app = Router::new().route("/", get(hello)).with_state(limiter);
 
     // On SIGTERM, finish the requests in flight, then hand the counters over to the remaining processes.

@@ -1,7 +1,8 @@
 //! Distributed rate limiting with one API for every store: memory, a file, Redis, PostgreSQL or a cluster.
 //!
 //! [`Handle`] is the limiter and [`Options`] configures it. A URL selects the store, so the same code runs in tests and
-//! in production.
+//! in production. [`Limiter`] is a synchronous limiter for one process. For axum, tonic or hyper middleware, add
+//! `ratelimit-tower`.
 //!
 //! ```
 //! use ratelimit_any::{OnStoreError, Options};
@@ -23,8 +24,8 @@
 //! | `postgres://app@db/app` | all processes that reach the database | `postgres` |
 //! | `cluster://a:7946,b:7946?listen=0.0.0.0:7946&secret_file=/run/secret` | connected processes | `cluster` |
 //!
-//! All features but `postgres` are enabled by default. The crate starts its own two threads for connections and timers
-//! on first use, so it works with any async runtime, or none.
+//! All stores but `postgres` are enabled by default. The feature `serde` serializes policies and decisions, and `tokio`
+//! adds `Limiter::consume`. Handles share two I/O threads, started on first use, so they need no async runtime.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(target_os = "unknown", no_std)]
@@ -70,9 +71,10 @@ pub use options::Options;
 pub use ratelimit_cluster::{Cluster, ClusterConfig, ClusterStatus, leave_all};
 #[doc(inline)]
 pub use ratelimit_core::driver::CallError;
+pub use ratelimit_core::http::{DEFAULT_MAX_PAUSE_MS, pause_ms};
 pub use ratelimit_core::{
-    AsKey, DecidedBy, Decision, Decisions, Hit, Key, KeyRef, Kind, Period, Policy, Stats, Usage, WaitError, Weekday,
-    Window, WindowStep,
+    AsKey, Clock, Config, DecidedBy, Decision, Decisions, Error, Hit, Key, KeyRef, Kind, Limiter, ManualClock, Period,
+    Policy, Stats, Usage, WaitError, Weekday, Window, WindowStep,
 };
 #[cfg(all(feature = "redis", not(target_os = "unknown")))]
 #[doc(hidden)]

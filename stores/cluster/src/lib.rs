@@ -2,8 +2,8 @@
 //!
 //! The oldest process is the leader and makes all decisions; the others query it. If it exits, another takes over.
 //!
-//! To use it, open a `Handle` from the `ratelimit-any` crate with a `cluster://` URL, or pass a [`Cluster`] to that
-//! crate's `Options::store`.
+//! Applications use `ratelimit-any`, or the middleware `ratelimit-tower`, with the feature `cluster` and a
+//! `cluster://` URL. `ratelimit-any` also re-exports [`Cluster`], for its `Options::store`.
 
 mod book;
 mod call;

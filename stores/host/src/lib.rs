@@ -1,21 +1,9 @@
 //! The file store: an exact rate limit shared by all processes of a machine, without a server.
 //!
-//! To use it, open a `Handle` from the `ratelimit-any` crate with a `file://` URL. [`HostLimiter`] keeps working, but
-//! has fewer operations.
+//! Applications use `ratelimit-any`, or the middleware `ratelimit-tower`, with a `file://` URL.
 //!
 //! The processes memory-map the same file. Each decision takes a lock in that file, so together they never allow more
 //! than one limiter would. The counters survive a restart of the service.
-//!
-//! ```no_run
-//! use ratelimit_core::Policy;
-//! use ratelimit_host::HostLimiter;
-//!
-//! let limiter = HostLimiter::open("/run/app/limits", "login", &Policy::parse_stack("sliding 5/minute")?)?;
-//! if !limiter.allow("203.0.113.7") {
-//!     println!("slow down");
-//! }
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! ```
 //!
 //! `docs/reference/file-store.md` explains how to choose the directory, and what happens when a process crashes or is
 //! paused. Only Linux is supported; on other systems `open` returns an error.

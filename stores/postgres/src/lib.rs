@@ -1,6 +1,6 @@
 //! The PostgreSQL store: distributed rate limiting in a database that you already have.
 //!
-//! To use it, enable the feature `postgres` of the `ratelimit-any` crate, and open a `Handle` with a `postgres://` URL.
+//! Applications use `ratelimit-any`, or the middleware `ratelimit-tower`, with the feature `postgres` and a URL.
 
 #![forbid(unsafe_code)]
 

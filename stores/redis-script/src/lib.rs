@@ -1,8 +1,8 @@
 //! The Redis protocol of a limit, shared by all clients: the Lua script, its arguments and replies, and the key names.
 //! It does no I/O and needs only `alloc`.
 //!
-//! This crate is internal to `ratelimit-redis` and the bindings, and has no stable API. To use Redis, open a `Handle`
-//! from the `ratelimit-any` crate.
+//! This crate is internal to `ratelimit-redis` and the bindings, and has no stable API. Applications use
+//! `ratelimit-any`, or the middleware `ratelimit-tower`.
 
 #![no_std]
 #![forbid(unsafe_code)]

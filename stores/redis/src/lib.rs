@@ -1,6 +1,7 @@
 //! The Redis store: distributed rate limiting through Redis or Valkey.
 //!
-//! To use it, open a `Handle` from the `ratelimit-any` crate with a `redis://` URL. [`Redis::new`] lists the URL forms.
+//! Applications use `ratelimit-any`, or the middleware `ratelimit-tower`, with the feature `redis` and a URL.
+//! [`Redis::new`] lists the URL forms.
 
 #![forbid(unsafe_code)]
 

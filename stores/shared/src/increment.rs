@@ -21,15 +21,13 @@ type Function = dyn Fn(Hit, u64) -> Answer<u64> + Send + Sync;
 /// A custom store: a function that adds 1 to a counter in any database, and returns the new value.
 ///
 /// The function must be atomic per key. The store supports one fixed window and checks of cost 1. Denied calls are
-/// counted too.
+/// counted too. Pass it to `ratelimit_any::Options::store` in an `Arc`.
 ///
 /// ```
-/// use ratelimit_core::{Hit, Policy};
-/// use ratelimit_shared::{Increment, Shared};
+/// # use {ratelimit_core::Hit, ratelimit_shared::Increment};
 /// use std::collections::HashMap;
 /// use std::sync::Mutex;
 ///
-/// # tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
 /// let table = Mutex::new(HashMap::new());
 /// let store = Increment::new(move |hit: Hit| {
 ///     let mut table = table.lock().expect("no thread panicked");
@@ -37,11 +35,6 @@ type Function = dyn Fn(Hit, u64) -> Answer<u64> + Send + Sync;
 ///     *count += 1;
 ///     std::future::ready(Ok::<u64, std::io::Error>(*count))
 /// });
-/// let limiter = Shared::new(&Policy::parse_stack("100/minute")?, "login", &store)?;
-/// assert!(limiter.check("ada").await.is_allowed());
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// # })?;
-/// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone)]
 pub struct Increment(Arc<Function>);

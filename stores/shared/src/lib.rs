@@ -1,8 +1,7 @@
 //! The building blocks of distributed rate limiting: the traits for a custom store, and the errors that all stores
 //! share.
 //!
-//! To use a store, open a `Handle` from the `ratelimit-any` crate. The `Shared` limiter in this crate keeps working,
-//! but has fewer operations.
+//! Applications use `ratelimit-any`, or the middleware `ratelimit-tower`. Add this crate only to implement `Store`.
 
 #[cfg(feature = "network")]
 mod apply;

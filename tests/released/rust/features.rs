@@ -7,6 +7,7 @@ fn features_keep_their_names() {
         ("bindings/cli", "stores"),
         ("bindings/tower", "axum cluster postgres redis shared tonic"),
         ("stores/any", "cluster folder postgres redis"),
+        ("stores/any", "serde tokio"),
         ("stores/host", "tokio"),
         ("stores/redis-script", "std"),
         ("stores/shared", "connections network runtime"),

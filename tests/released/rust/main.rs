@@ -28,6 +28,7 @@ mod tower;
 mod tower_plans;
 mod tower_shared;
 mod tower_views;
+mod two_crates;
 
 use std::fmt::{Debug, Display};
 

@@ -9,18 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A builder for a [`HostLimiter`].
-///
-/// ```no_run
-/// use ratelimit_core::Policy;
-/// use ratelimit_host::{OnStoreError, OpenOptions};
-///
-/// let limiter = OpenOptions::new()
-///     .max_identities(1_000_000)
-///     .on_store_error(OnStoreError::Deny)
-///     .open("/run/app/limits", "login", &Policy::parse_stack("sliding 5/minute")?)?;
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// ```
+/// A builder for a [`HostLimiter`]. New code uses `ratelimit_any::Options`.
 #[derive(Clone, Debug)]
 pub struct OpenOptions {
     pub(super) settings: Settings,
