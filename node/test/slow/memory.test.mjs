@@ -156,3 +156,21 @@ test("the cache of views does not keep a long policy string", async () => {
   assert.ok(bytes < 1 << 20, `${bytes} bytes of the heap`);
   assert.equal(remaining, 9);
 });
+
+for (const [policies, mostBytes] of [["100/hour", 16e6], ["5/second; 1000/day", 28e6]]) {
+  test(`WebAssembly holds 100,000 keys of "${policies}" in ${mostBytes} bytes`, async () => {
+    const program = `
+      const { Limiter } = require("ratelimit-rs/wasm");
+      const limiter = new Limiter("${policies}");
+      gc();
+      const before = process.memoryUsage().external;
+      for (let key = 0; key < 100_000; key++) limiter.checkAt("client-" + key, 0);
+      gc(), gc();
+      console.log(JSON.stringify([limiter.size, process.memoryUsage().external - before]));
+    `;
+    const { stdout } = await run(process.execPath, ["--expose-gc", "--eval", program], { cwd: import.meta.dirname });
+    const [size, bytes] = JSON.parse(stdout);
+    assert.equal(size, 100_000);
+    assert.ok(bytes > mostBytes / 4 && bytes <= mostBytes, `${bytes} bytes`);
+  });
+}
