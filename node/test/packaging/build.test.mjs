@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { here } from "../../build/platforms.mjs";
-import { node } from "../../build/system.mjs";
+import { node, target } from "../../build/system.mjs";
 import { packed } from "../archives.mjs";
 
 const scratch = mkdtempSync(join(tmpdir(), "ratelimit-build-"));
@@ -24,6 +24,11 @@ function failure(args, programs) {
   assert.doesNotMatch(stderr, /^\s+at /m, "no stack trace");
   return stderr;
 }
+
+test("the WebAssembly has no function names before wasm-opt, which a build may lack", () => {
+  const module = new WebAssembly.Module(readFileSync(join(target, "wasm/parts/ratelimit.wasm")));
+  assert.deepEqual(WebAssembly.Module.customSections(module, "name"), []);
+});
 
 test("without Rust the build says where to get it", () => {
   assert.match(failure(["archive", scratch], {}), /needs Rust.*rustup\.rs/);

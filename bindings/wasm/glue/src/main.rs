@@ -8,7 +8,7 @@ mod locals;
 mod reach;
 
 use std::fs;
-use walrus::Module;
+use walrus::{Module, ModuleConfig};
 use wasm_bindgen_cli_support::Bindgen;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
@@ -30,7 +30,9 @@ fn split(input: &str, folder: &str) -> Result<()> {
     fs::create_dir_all(format!("{folder}/parts"))?;
     // A module cannot be cloned, so each part parses the file again.
     for (part, reach::Part { name, .. }) in reach::PARTS.iter().enumerate() {
-        let mut module = Module::from_buffer(&bytes)?;
+        // Function names would be a quarter of a part, and not every build has wasm-opt to remove them.
+        let mut module =
+            ModuleConfig::new().generate_name_section(false).generate_producers_section(false).parse(&bytes)?;
         // With the list of features wasm-bindgen would add a second table, which wasm-opt before version 110 damages.
         for section in ["target_features", "linking", "reloc.CODE", "reloc.DATA"] {
             module.customs.remove_raw(section);
