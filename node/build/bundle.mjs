@@ -199,7 +199,10 @@ async function code() {
   const named = names.filter((name) => name !== "default").join(", ");
   // Both import and require use the same file, so that there is only one class Limiter.
   const exported = [`export const { ${named} } = ratelimit;`, "export default ratelimit.Limiter;"];
-  const lines = ['import ratelimit from "./node.cjs";', ...exported];
+  // Node.js scans an imported CommonJS file for its exports, which takes longer than loading it. It would also follow
+  // `module.exports = require(…)`, but it does not follow a variable.
+  writeFileSync(join(dist, "node-imported.cjs"), 'const all = require("./node.cjs");\nmodule.exports = all;\n');
+  const lines = ['import ratelimit from "./node-imported.cjs";', ...exported];
   writeFileSync(join(dist, "node.mjs"), [...lines, ""].join("\n"));
 }
 
