@@ -78,6 +78,12 @@ test("a handler that calls next lets the request pass", async (context) => {
   assert.deepEqual([status, headers["retry-after"], headers["ratelimit-policy"]], [200, undefined, '"soft";q=0;w=60']);
 });
 
+test("an IPv4 address has the same key with and without a port, which only the engine parses", () => {
+  const octets = [...Array(300).keys(), "", "00", "01", "010", "1000", "1.", "1.1", "a"];
+  const addresses = octets.flatMap((octet) => [`${octet}.2.3.4`, `1.2.${octet}.4`, `1.2.3.${octet}`]);
+  for (const ip of [...addresses, "1.2.3", "1234"]) assert.equal(ours.ipKeyGenerator(ip), ours.ipKeyGenerator(`${ip}:80`), ip);
+});
+
 test("resetKey takes request.ip, and ipKeyGenerator gives the same keys", async (context) => {
   context.after(() => (seen.peer = "127.0.0.1"));
   for (const count of [1, () => 1]) {

@@ -5,7 +5,9 @@ import type { Platform } from "./platform.js";
 import type { Warn } from "./warnings.js";
 
 /** The size of the address-to-key cache, which saves a call into the engine for repeat clients. */
-const KEPT = 1000;
+const KEPT = 10_000;
+/** An IPv4 address without leading zeros is its own key, so it needs neither the engine nor the cache. */
+const CANONICAL_IPV4 = /^(?:(?:25[0-5]|(?:2[0-4]|1\d|[1-9]|)\d)(?:\.(?!$)|$)){4}$/;
 
 const UNTRUSTED = "a request has a forwarding header, but its peer is not trusted, so the limit counts the peer. " +
   "If it is a proxy of yours, write key: byIp({ trustedProxies: 1 })";
@@ -52,6 +54,7 @@ export class Addresses {
 
   /** Returns the key of an address. */
   keyOf(address: string): string {
+    if (CANONICAL_IPV4.test(address)) return address;
     let key = this.#kept.get(address);
     if (key === undefined) {
       key = client(this.#client, address, []).key;

@@ -51,14 +51,14 @@ export function attach<R, C, O extends Options<R, C>>(
   const options = optionsOf(platform, all, warn);
   const isMax = isCompatible(first) && "max" in first && first.limit === undefined;
   const written = isMax ? { limit: ["max", first.max] as const } : {};
-  const share = <T>(policies: string, own: T) => named?.share(policies, options, warn, own) ?? own;
+  const share = <T>(policies: RequestLimiter | "", own: T) => named?.share(String(policies), options, warn, own) ?? own;
   if (typeof limit === "function") {
     const plans = share("", new Plans(warn, options.store));
     return new AttachedLimit(platform, limit as Choose<R, C>, options, warn, "store" in all, [], plans);
   }
   if (isLimiter(limit)) return new AttachedLimit(platform, checkLimiter(limit, options, warn), options, warn, "store" in all);
   const limiter = asWritten(written, () => makeLimiter(limit as Policies, options));
-  return new AttachedLimit(platform, share(String(limiter), limiter), options, warn, "store" in all);
+  return new AttachedLimit(platform, share(limiter, limiter), options, warn, "store" in all);
 }
 
 /** Lets the metrics exporters take `target` in place of a middleware. `limits` may be filled later. */

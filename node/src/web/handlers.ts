@@ -5,7 +5,7 @@ import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import type { Denial } from "./limit.js";
 import type { LimitOptions } from "./options.js";
-import type { Platform } from "./platform.js";
+import { type Platform, isPromise } from "./platform.js";
 import { continuesToRoute, headersOf, customDenial, withHeaders } from "./response.js";
 import { noResponse } from "./warnings.js";
 
@@ -76,13 +76,14 @@ export function limitHandlers<R extends Request, C>(
     return async (request: R, ...others: A): Promise<Response> => {
       const charges = chargesOf(request);
       const isOutermost = charges.enter();
-      const denial = await limit.evaluate(request, others[0] as C);
+      const evaluated = limit.evaluate(request, others[0] as C);
+      const denial = isPromise(evaluated) ? await evaluated : evaluated;
       let response: Response;
       try {
         const result = denial === null
           ? (charges.leases?.pop()?.wrap(handler, otherwise) ?? handler)(request, ...others)
           : deny(request, denial).finally(() => charges.rollBack());
-        response = (await result) ?? otherwise?.();
+        response = (isPromise(result) ? await result : result) ?? otherwise?.();
       } catch (error) {
         await charges.pending;
         throw error;

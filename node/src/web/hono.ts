@@ -9,7 +9,7 @@ import { type HonoOptions, type Responder, decided, translate, unlimited } from 
 import type { Denial } from "./limit.js";
 import { linesOf } from "./lines.js";
 import type { Limit } from "./options.js";
-import type { Platform } from "./platform.js";
+import { type Platform, isPromise } from "./platform.js";
 import { customDenial, headersOf, isResponse, joined, withHeaders } from "./response.js";
 import { addressOf, runtime } from "./runtime.js";
 import type { Settlement } from "./settle.js";
@@ -86,7 +86,8 @@ export function rateLimit(
     // Middleware such as `bodyLimit` replaces `req.raw`, so `req` carries the charges too.
     const charges = chargesOf(context.req, context.req.raw);
     const isOutermost = charges.enter();
-    const denial = await limit.evaluate(context, undefined);
+    const evaluated = limit.evaluate(context, undefined);
+    const denial = isPromise(evaluated) ? await evaluated : evaluated;
     try {
       await (denial === null ? (charges.leases?.pop()?.inHono(context, next) ?? next()) : deny(context, next, denial, charges, limit.warn).finally(() => charges.rollBack()));
     } catch (error) {

@@ -45,11 +45,11 @@ export function joined(headers: Headers, fields: readonly Header[]): Header[] {
 /** Returns a response with the headers added. It is a copy, because a handler may return one object to many clients. */
 export function withHeaders(response: Response, fields: readonly Header[]): Response {
   if (fields.length === 0) return response;
-  const all = joined(response.headers, fields);
   try {
     // A protocol upgrade cannot be copied, and belongs to one connection.
     const own = response.status < 200 ? response : copyOf(response);
-    for (const [name, value] of all) own.headers.set(name, value);
+    const { headers } = own;
+    for (const [name, value] of joined(headers, fields)) headers.set(name, value);
     return own;
   } catch {
     // The upgrade's headers are immutable, or the body is already being read.
@@ -76,6 +76,7 @@ function copyOf(response: Response): Response {
  * changes its layout, this returns `undefined`, and the copy takes over `body`.
  */
 function cachedBodyOf(response: Response): ConstructorParameters<typeof Response>[0] {
+  if (runtime === "workerd") return undefined;
   const symbol = Object.getOwnPropertySymbols(response).find(({ description }) => description === "cache");
   const cache = symbol && (response as unknown as Record<symbol, [status: number, body: string | null] | undefined>)[symbol];
   return cache?.[0] === response.status ? cache[1] : undefined;

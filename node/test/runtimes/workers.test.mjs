@@ -33,6 +33,20 @@ for (const [name, mostBytes, program, conditions] of [
   });
 }
 
+test("a response that a handler keeps never gets the headers of a client", async (context) => {
+  const worker = await startWorker(context, `import { rateLimit } from "ratelimit-rs/fetch";
+    const kept = {};
+    export default { fetch: rateLimit("sliding 5/hour")(({ url }) => {
+      if (url.endsWith("same")) return (kept.same ??= new Response(null));
+      return (kept.last = new Response("hello", { headers: kept.last?.headers }));
+    }) };`);
+  const remaining = [];
+  for (const path of ["/same", "/same", "/headers", "/headers"]) {
+    remaining.push((await worker.fetch(path)).headers.get("ratelimit").match(/r=\d/g).join());
+  }
+  assert.deepEqual(remaining, ["r=4", "r=3", "r=2", "r=1"]);
+});
+
 // A function in the wrong file traps, but only in a program that does not load that file for another reason.
 for (const [names, files, work] of [
   ["Limiter", "ratelimit", `const limiter = new Limiter("sliding 1/50ms", { lockoutMs: 1 });
