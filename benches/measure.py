@@ -93,7 +93,7 @@ PARTS = {
         "build-wheel build-npm",
         "Redis",
     ),
-    "redis": Part([f'{STORES} redis-server "$REDIS_SOCKET_URL"'], "build-npm", "Redis ioredis"),
+    "redis": Part([f'{STORES} redis-server "$REDIS_SOCKET_URL"'], "build-npm", "Redis ioredis redis-gcra"),
     "postgres": Part([f'{STORES} postgres "$POSTGRES_URL"'], "build-npm", "PostgreSQL pg"),
     "concurrency": Part(['node node/test/bench-concurrency.mjs "$REDIS_URL"'], "build-npm", "Redis redis-semaphore"),
     "edge": Part(["cd node/test/runtimes; node bench-size.mjs"], "build-npm build-runtimes", "esbuild miniflare"),

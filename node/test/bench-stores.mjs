@@ -1,4 +1,4 @@
-// Checks in a store, beside rate-limiter-flexible: `node bench-stores.mjs redis-server | redis-client | postgres URL`.
+// Checks in a store, beside a peer: `node bench-stores.mjs redis-server | redis-client | postgres URL`.
 import Redis from "ioredis";
 import assert from "node:assert";
 import { execFileSync } from "node:child_process";
@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import pg from "pg";
 import flexible from "rate-limiter-flexible";
 import { shared } from "ratelimit-rs";
+import redisGcra from "redis-gcra";
 import { compare } from "./bench-rounds.mjs";
 
 const PEER = "rate-limiter-flexible";
@@ -30,8 +31,8 @@ function side(check, { calls, inFlight = 64, keys = KEYS, clock = elapsed }) {
 let rows = 0;
 
 /** `peer` takes a name for its counters, and resolves to its limiter. */
-function row(what, { policy = FIXED, store, peer, ...load }) {
-  return compare(what, PEER, TURNS, async () => {
+function row(what, { policy = FIXED, store, beside = PEER, peer, ...load }) {
+  return compare(what, beside, TURNS, async () => {
     const name = `bench${rows++}`;
     const [ours, theirs] = [shared(policy, { name, store }), await peer(name)];
     await ours.ready(30_000);
@@ -51,6 +52,12 @@ function redisPeer(store) {
   const storeClient = new Redis(store.replace("unix://", ""), { enableAutoPipelining: true });
   return { storeClient, peer: (keyPrefix) => new flexible.RateLimiterRedis({ storeClient, keyPrefix, ...PEERS_LIMIT }) };
 }
+
+/** rate-limiter-flexible has no token bucket. GCRA is equivalent to one. */
+const bucketPeer = (redis) => (keyPrefix) => {
+  const limiter = redisGcra({ redis, keyPrefix, burst: 1e6, rate: 1, period: 60_000 });
+  return { consume: async (key) => assert(!(await limiter.limit({ key })).limited, "the peer did not allow a call") };
+};
 
 /** The pool has the default size. */
 const postgresPeer = (connectionString, commit) => async (tableName) => {
@@ -73,7 +80,7 @@ const benchmarks = {
     const common = { store, peer, clock, calls: 2500 };
     await row("fixed window", common);
     await row("fixed window, `join_keys=true`", { ...common, store: withParameter(store, "join_keys=true") });
-    await row("token bucket", { ...common, policy: "bucket 1000000 + 1/minute" });
+    await row("token bucket", { ...common, policy: "bucket 1000000 + 1/minute", beside: "redis-gcra", peer: bucketPeer(storeClient) });
     await row("sliding window", { ...common, policy: "sliding 1000/minute" });
     // A reply costs the server more if it wakes another core, so the scheduler must not choose differently for each side.
     for (const [core, id] of [pid, process.pid].entries()) execFileSync("taskset", ["-apc", `${core}`, `${id}`]);
