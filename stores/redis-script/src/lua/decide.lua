@@ -10,7 +10,12 @@ end
 repeat
   for index = 0, last_policy do
     --include policy.lua
-    if not left then
+    -- Like a fixed window in step.lua, most grants in a single log have no block to end and no expiry to move.
+    if own_field and last_policy + last_turn == 0 and operation == 't' and clock > 0 and clock < now_ms and not write
+      and ends - old_ends <= ends % 4096 then
+      call('HSET', key, 's', pack('>I7i7', now, 0), own_field, own_value)
+      return write_answer(SHORT, 256 * left + 1, at - now, now)
+    elseif not left then
       if not denier or at > retry_at then
         denier, retry_at = index, at
       end

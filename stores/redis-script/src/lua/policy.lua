@@ -19,6 +19,7 @@ if number == 1 then
 elseif number == 2 then
   --include token_bucket.lua
 else
-  new_state, left, at, ends, old_ends, own_field, own_value, write =
-    0, sliding_window(limit, window, refill, state, clock, now, cost, may_deny, key, index, unclamped, takes)
+  new_state = 0
+  left, at, ends, old_ends, own_field, own_value, write = sliding_window(
+    call, pack, unpack_numbers, limit, window, refill, state, clock, now, cost, may_deny, key, index, unclamped, takes)
 end

@@ -8,67 +8,46 @@
 --   an earlier chunk    5 bytes, I5: the sum of its grants. Then the grants
 --   an empty chunk      5 bytes, I5: how many chunks before it are known to be empty too
 --
--- These sizes have no names, because the server would allocate each name that a function uses at every call.
-
--- Returns the value of the policy's field, and its four numbers.
-local function read_log(key, field, is_stored)
-  local log = is_stored and call('HGET', key, field)
-  if log and #log >= 14 and (#log - 14) % 11 == 0 then
-    local sum, first, last, skip = unpack_numbers('>I5I4I4I1', log)
-    -- A corrupt range would keep the server busy. But refunds leave empty chunks, so a long one is valid if its ends
-    -- exist.
-    if sum < 2 ^ 32 and first <= last and (last - first <= 100000
-      or call('HGET', key, string.format('%s:%d', field, first))
-      and call('HGET', key, string.format('%s:%d', field, last - 1))) then
-      return log, sum, first, last, skip
-    end
-  end
-  return '', 0, 0, 0, 0
-end
+-- These sizes have no names, because the server would allocate each name that a function uses at every call. For the same
+-- reason `call`, `pack` and `unpack_numbers` are arguments.
 
 if not gives_back then
-  -- A position in the log is a chunk, an index in it, and the permits from there on. This skips the grants up to the
-  -- time `over`, and further ones until at most `most` permits are left. Returns the next position, the time of its
-  -- grant, the time of the last skipped grant, and how many were skipped.
-  local function pass(key, field, log, last, chunk, index, sum, over, most)
-    local passed, passes = nil, 0
-    while true do
-      local value, head = log, 14
-      if chunk < last then
-        value, head = call('HGET', key, string.format('%s:%d', field, chunk)) or '', 5
-      end
-      local count = (#value - head) / 11
-      if index == 0 and chunk < last and count >= 1 then
-        -- A log can have a thousand chunks, so one that is skipped entirely is not read grant by grant.
-        local rest, time, permits = sum - unpack_numbers('>I5', value), unpack_numbers('>I7I4', value, #value - 10)
-        if time <= over or rest + permits > most then
-          index, sum, passed, passes = count, rest, time, passes + count
-        end
-      end
-      while index + 1 <= count do
-        local time, permits = unpack_numbers('>I7I4', value, head + 11 * index + 1)
-        if time > over and sum <= most then
-          return chunk, index, sum, time, passed, passes
-        end
-        index, sum, passed, passes = index + 1, sum - permits, time, passes + 1
-      end
-      if chunk >= last then
-        return chunk, index, 0, nil, passed, passes
-      end
-      chunk, index = chunk + 1, 0
-    end
-  end
-
-  function sliding_window(limit, window, step, state, clock, now, cost, may_deny, key, policy, unclamped, stores)
+  function sliding_window(
+    call, pack, unpack_numbers, limit, window, step, state, clock, now, cost, may_deny, key, policy, unclamped, stores)
     if step > 0 then
       clock, now = clock - clock % step, now - now % step
     end
-    local field = policy == 0 and '0' or string.char(48 + policy)
-    local log, stored_sum, first, last, skip = read_log(key, field, state)
-    local chunk, index, sum, oldest = pass(key, field, log, last, first, skip, stored_sum, (unclamped or now) - window, 2 ^ 32)
+    --include read_log.lua
+    local chunk, index, over = first, skip, (unclamped or now) - window
+    -- If `oldest` is the first grant of the whole log and still counts, there is nothing to skip.
+    if first < last or skip > 0 or not oldest or oldest <= over then
+      local most = 2 ^ 32
+      --include skip_grants.lua
+    end
+
+    local left = limit - sum - cost
+    if unclamped then
+      -- The log is repaired first.
+    elseif left >= 0 then
+      -- Most grants are only appended, so the rest of the header stays packed.
+      if index == skip and chunk == first and oldest and now > clock and cost > 0 and bytes < 14 + 32 * 11 then
+        return left, oldest + window, now + window, clock + window, field,
+          pack('>I5', sum + cost) .. string.sub(log, 6) .. pack('>I7I4', now, cost)
+      end
+    elseif left == -1 and may_deny then
+      -- One permit is missing, and the oldest grant frees it.
+      return nil, (oldest or now) + window
+    end
+
+    -- Only the rare cases below search further, so only they create this function.
+    local pass = (left < 0 or unclamped) and function(call, unpack_numbers, key, field, log, last, chunk, index, sum, over, most)
+      local oldest
+      --include skip_grants.lua
+      return chunk, index, sum, oldest, passed, passes
+    end
     if unclamped then
       -- The grants from now on become one, and their first chunk becomes the last.
-      local new_last, before, later = pass(key, field, log, last, chunk, index, sum, now - 1, 2 ^ 32)
+      local new_last, before, later = pass(call, unpack_numbers, key, field, log, last, chunk, index, sum, now - 1, 2 ^ 32)
       local grants = new_last < last and string.sub(call('HGET', key, string.format('%s:%d', field, new_last)), 6)
       grants = string.sub(grants or string.sub(log, 15), 1, 11 * before)
       if new_last == chunk then
@@ -85,10 +64,8 @@ if not gives_back then
       end
       last, oldest = new_last, math.min(oldest or now, now)
     end
-    if may_deny and sum + cost > limit then
-      if sum + cost > limit + 1 then
-        oldest = select(5, pass(key, field, log, last, chunk, index, sum, -1, limit - cost))
-      end
+    if left < 0 and may_deny then
+      oldest = select(5, pass(call, unpack_numbers, key, field, log, last, chunk, index, sum, -1, limit - cost))
       return nil, (oldest or now) + window
     end
 
@@ -99,12 +76,13 @@ if not gives_back then
       same = time == now and permits or 0
     end
 
-    if sum + cost > limit then
+    if left < 0 then
       cost = math.min(cost, 2 ^ 32 - 1 - sum)
       -- A log of limit + 65 grants merges two for a new one. They are counted only if there can be so many.
       local most = limit + 65
       local may_be_full = cost > 0 and same == 0 and sum >= most and 32 * (last - chunk + 1) >= most
-      if may_be_full and select(6, pass(key, field, log, last, chunk, index, sum, now, 0)) >= most then
+      if may_be_full
+        and select(6, pass(call, unpack_numbers, key, field, log, last, chunk, index, sum, now, 0)) >= most then
         -- The oldest two in the same 64th of the window merge at the later time. Each chunk before them carries its last
         -- grant over to the next, so only the first chunk shrinks. A charge is never denied, so it can write at once.
         local slice, carried, carried_permits = math.ceil(window / 64), '', 0
@@ -136,10 +114,12 @@ if not gives_back then
         end
       end
       -- There are more permits only when the use is below the limit again.
-      oldest = cost < limit and select(5, pass(key, field, log, last, chunk, index, sum, -1, limit - cost - 1))
+      oldest = cost < limit
+        and select(5, pass(call, unpack_numbers, key, field, log, last, chunk, index, sum, -1, limit - cost - 1))
     end
     sum = sum + cost
-    local left, more_at = sum < limit and limit - sum or 0, sum == 0 and 0 or (oldest or now) + window
+    left = sum < limit and limit - sum or 0
+    local more_at = sum == 0 and 0 or (oldest or now) + window
     if cost == 0 then
       return left, more_at, now + window, clock + window
     end
@@ -202,15 +182,14 @@ else
     return found, found_value
   end
 
-  function sliding_window(_, window, step, state, _, now, cost, _, key, policy)
+  function sliding_window(call, pack, unpack_numbers, _, window, step, state, _, now, cost, _, key, policy)
     local granted_at = step > 0 and given_ms - given_ms % step or given_ms
     if granted_at <= now - window then
       return 0
     end
-    local field = string.char(48 + policy)
-    local log, sum, first, last, skip = read_log(key, field, state)
+    --include read_log.lua
     local newest, chunk, value = string.sub(log, 15), last, nil
-    if newest == '' or unpack_numbers('>I7', newest) > granted_at then
+    if not oldest or oldest > granted_at then
       chunk, value = find_chunk(key, field, first, last - 1, granted_at)
     end
     local grants = value and string.sub(value, 6) or chunk and newest or ''

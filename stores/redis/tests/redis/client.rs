@@ -30,11 +30,24 @@ impl TextClient {
 
     /// Lets the script ask for a library that the server does not have, in the place of `struct`.
     pub(crate) fn without_struct(self) -> TextClient {
+        self.with_script(|script| script.replace("struct", "missing"))
+    }
+
+    /// Makes `%d` saturate at 32 bits, as on a 32-bit ARM server.
+    pub(crate) fn with_32_bit_format(self) -> TextClient {
+        const FORMAT: &str = "local function format_32(format, ...) local values, index = { ... }, 0 \
+            for kind in string.gmatch(format, '%%(.)') do index = index + 1 \
+            if kind == 'd' then values[index] = math.min(values[index], 2 ^ 31 - 1) end end \
+            return string.format(format, unpack(values)) end ";
+        self.with_script(|script| FORMAT.to_owned() + &script.replace("string.format", "format_32"))
+    }
+
+    fn with_script(self, rewrite: fn(&str) -> String) -> TextClient {
         let text = Mutex::new(String::new());
         let change = move |command: &mut [String]| {
             let mut text = text.lock().unwrap();
             if command[0] == "EVAL" {
-                *text = command[1].replace("struct", "missing");
+                *text = rewrite(&command[1]);
             }
             if !text.is_empty() {
                 (command[0], command[1]) = ("EVAL".into(), text.clone());

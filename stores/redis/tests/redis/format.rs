@@ -115,6 +115,31 @@ async fn write_fixture() {
 
 #[tokio::test]
 #[ignore = "needs redis"]
+async fn appended_grants_move_to_a_chunk_after_32() {
+    let server = Server::start("redis-server", &[]);
+    let counts = open(&server.url(), "login", "sliding 100/day");
+    let length = "EVAL \"return redis.call('HSTRLEN', redis.call('KEYS', 'rl1:login:*')[1], '0')\" 0";
+    // The two grants of each millisecond are one entry.
+    for entry in (0..80).map(|index| index / 2) {
+        counts.decide("ada".as_key(), Some(START_MS + entry), 1, true).await.unwrap();
+        assert_eq!(server.run(length), format!(":{}", 14 + 11 * (entry % 32 + 1)));
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs redis"]
+async fn a_grant_in_a_log_sets_the_expiry_only_when_it_moves() {
+    let server = Server::start("redis-server", &[]);
+    let counts = open(&server.url(), "login", "sliding 100/4096s");
+    let had_expiry = "EVAL \"return redis.call('PERSIST', redis.call('KEYS', 'rl1:login:*')[1])\" 0";
+    for (now_ms, expected) in [(1, ":1"), (4095, ":0"), (4096, ":1"), (4097, ":0"), (9000, ":1")] {
+        counts.decide("ada".as_key(), Some(now_ms), 1, true).await.unwrap();
+        assert_eq!(server.run(had_expiry), expected, "at {now_ms}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs redis"]
 async fn a_log_whose_refunds_left_many_empty_chunks_is_not_taken_for_damage() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "leases", "sliding 100/day");

@@ -4,7 +4,7 @@ use crate::client::{TextClient, apply};
 use crate::cluster::start_cluster;
 use crate::{open, policies};
 use ratelimit_core::driver::{Backend, Failure, Member, Operation, Reply, Supervisor};
-use ratelimit_core::{AsKey, KeyRef};
+use ratelimit_core::{AsKey, KeyRef, Records};
 use ratelimit_shared::default_settings;
 use ratelimit_testkit::redis::{Server, valkey};
 use std::sync::Arc;
@@ -119,6 +119,24 @@ async fn an_answer_of_another_form_is_an_error() {
         assert_eq!(take(&backend, "ada").await, Err(error.clone()));
         assert_eq!(apply(&*backend, Operation::Clear, None).await, Err(error));
     }
+}
+
+#[tokio::test]
+#[ignore = "needs redis"]
+async fn replies_are_exact_on_a_server_that_formats_only_32_bits() {
+    let (server, limit) = (Server::start("redis-server", &[]), "4294967295/366d");
+    let backend = TextClient::new([&server]).with_32_bit_format().open("login", limit);
+    let (records, mut record, now_ms) = (Records::new(&policies(limit)).unwrap(), Vec::new(), 1_700_000_000_000);
+    let mut compare = async |operation| {
+        let expected = records.apply(&mut record, operation, now_ms).unwrap();
+        assert_eq!(apply(&*backend, operation, Some(now_ms)).await, Ok(expected));
+        expected
+    };
+    let key = "ada".as_key();
+    let check = Operation::Decide { key, cost: 3_000_000_000, take: true };
+    let decision = compare(check).await.decision();
+    assert!(!compare(check).await.decision().is_allowed());
+    assert_eq!(compare(Operation::Refund { key, decision }).await, Reply::Count(3_000_000_000));
 }
 
 #[tokio::test]
