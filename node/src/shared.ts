@@ -34,7 +34,8 @@ export interface SharedOptions {
    * What a check does while the store has failed. `"allow"`, the default, fails open. `"deny"` fails closed. `"local"`
    * falls back to an in-memory limiter in this process, and is the usual choice in production.
    *
-   * A store that is only overloaded does not fail open: the local fallback decides, even under `"allow"`.
+   * While a store is known to be overloaded, the local fallback decides even under `"allow"`. Until its first late
+   * reply, a slow store counts as failed, so a first burst can fail open.
    */
   readonly onStoreError?: OnStoreError | undefined;
   /**

@@ -16,7 +16,8 @@ use tokio::time::sleep;
 /// An async rate limiter that many processes share through a [`Store`]. It makes the same decisions as
 /// [`Limiter`](ratelimit_core::Limiter).
 ///
-/// In new code, use `Handle` from the `ratelimit-any` crate, which also has views, charges and blocks.
+/// In new code, use `Handle` from the `ratelimit-any` crate, which also has views, charges and blocks. Choose this type
+/// only to run store I/O on your own tokio runtime, and give all limiters one store, so that they share its connection.
 ///
 /// Each call takes one round trip to the store. If the store is only busy, the local fallback decides. If it has
 /// failed, [`on_store_error`](SharedOptions::on_store_error) applies. Either way the decision is marked
