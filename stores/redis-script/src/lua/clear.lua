@@ -22,8 +22,8 @@ local function name(number)
   return prefix .. 'node{' .. number .. '}'
 end
 
--- Only a Redis Cluster rejects keys from two slots.
-if redis.pcall('UNLINK', name(1), name(2)) == 0 then
+-- Only a cluster rejects keys from two slots. After that error, Valkey 9 would reject every command of every later script.
+if not redis.VALKEY_VERSION and redis.pcall('UNLINK', name(1), name(2)) == 0 then
   return 'ok'
 end
 local new_marks, next_tag = {}, nil

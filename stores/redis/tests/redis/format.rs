@@ -133,7 +133,7 @@ async fn a_grant_in_a_log_sets_the_expiry_only_when_it_moves() {
     let counts = open(&server.url(), "login", "sliding 100/4096s");
     let had_expiry = "EVAL \"return redis.call('PERSIST', redis.call('KEYS', 'rl1:login:*')[1])\" 0";
     for (now_ms, expected) in [(1, ":1"), (4095, ":0"), (4096, ":1"), (4097, ":0"), (9000, ":1")] {
-        counts.decide("ada".as_key(), Some(now_ms), 1, true).await.unwrap();
+        assert!(counts.decide("ada".as_key(), Some(now_ms), 1, true).await.unwrap().is_allowed());
         assert_eq!(server.run(had_expiry), expected, "at {now_ms}");
     }
 }
