@@ -7,9 +7,7 @@ use crate::process::Process;
 use crate::rounds::{report, rounds};
 use axum::Router;
 use axum::routing::get;
-use ratelimit_core::Limiter;
-use ratelimit_core::http::{ClientOptions, TermsOptions};
-use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
+use ratelimit_tower::{ClientOptions, Handle, KeyFrom, OpenError, RateLimitLayer};
 use std::io::{Error, Result};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Command;
@@ -28,11 +26,11 @@ const CONNECTIONS: u8 = 16;
 const TURNS: u16 = 25;
 const REQUESTS: u32 = 60;
 
-fn app(kind: &str) -> std::result::Result<Router, ratelimit_core::Error> {
+fn app(kind: &str) -> std::result::Result<Router, OpenError> {
     let app = Router::new().route("/", get(|| async { "hello" }));
     if kind == "ours" {
-        let limited = Limited::new("4000000000/hour".parse::<Limiter>()?, &TermsOptions::default())?;
-        return Ok(app.layer(RateLimitLayer::new(limited, KeyFrom::ip(&ClientOptions::default())?)));
+        let handle = Handle::open("4000000000/hour", "default", "memory://")?;
+        return Ok(app.layer(RateLimitLayer::from_handle(handle, KeyFrom::ip(&ClientOptions::default())?)?));
     }
     let config = GovernorConfigBuilder::default().per_nanosecond(1).burst_size(u32::MAX).use_headers().finish();
     Ok(app.layer(GovernorLayer::new(config.expect("the quota is right"))))

@@ -1,6 +1,9 @@
 //! Rate limiting middleware for axum, tonic and hyper servers, as a tower layer.
 //!
+//! Install it with `cargo add ratelimit-tower --features shared`.
+//!
 //! ```
+//! # #[cfg(feature = "shared")] {
 //! use axum::{Router, routing::get};
 //! use ratelimit_tower::{ClientOptions, KeyFrom, OnStoreError, Options, RateLimitLayer};
 //!
@@ -8,6 +11,7 @@
 //! let by_ip = KeyFrom::ip(&ClientOptions::default())?;
 //! let limit = RateLimitLayer::from_handle(options.open_str("100/minute")?, by_ip)?;
 //! let app: Router = Router::new().route("/", get(async || "hello")).layer(limit);
+//! # }
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
@@ -51,7 +55,7 @@ pub use key::{BoxFuture, KeyFrom, RequestKey};
 pub use layer::RateLimitLayer;
 pub use limited::Limited;
 #[cfg(feature = "shared")]
-pub use ratelimit_any::{self, OnStoreError, Options};
+pub use ratelimit_any::{self, Handle, OnStoreError, OpenError, Options};
 pub use ratelimit_core;
 pub use ratelimit_core::http::{ClientOptions, FieldStyle, OnMissingKey, Statuses, TermsOptions, TrustedProxies};
 pub use service::{RateLimit, ResponseFuture};
