@@ -69,6 +69,22 @@ const postgresPeer = (connectionString, commit) => async (tableName) => {
   });
 };
 
+/** Returns a clock for the CPU time of all the server's processes. One that has ended keeps its last reading. */
+async function postgresCpuClock(connectionString) {
+  const { rows: [{ file }] } = await new pg.Pool({ connectionString }).query("SELECT pg_read_file('postmaster.pid') file");
+  const [parent, nanoseconds] = [Number.parseInt(file, 10), new Map()];
+  return () => {
+    for (const pid of readFileSync(`/proc/${parent}/task/${parent}/children`, "utf8").trim().split(" ")) {
+      try {
+        nanoseconds.set(pid, Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, "utf8"), 10));
+      } catch (error) {
+        if (!["ENOENT", "ESRCH"].includes(error.code)) throw error;
+      }
+    }
+    return [...nanoseconds.values()].reduce((sum, each) => sum + each) / 1e9;
+  };
+}
+
 const withParameter = (url, parameter) => `${url}${url.includes("?") ? "&" : "?"}${parameter}`;
 
 const benchmarks = {
@@ -94,6 +110,8 @@ const benchmarks = {
     await row("5,000 keys", common);
     await row("one key", { ...common, keys: 1 });
     await row("5,000 keys, sequential", { ...common, inFlight: 1, calls: 150 });
+    const clock = await postgresCpuClock(store);
+    await row("5,000 keys, sequential, server CPU time", { ...common, inFlight: 1, calls: 150, clock });
     const synchronous = { store: withParameter(store, "synchronous_commit=on"), peer: postgresPeer(store, "on") };
     await row("5,000 keys, `synchronous_commit=on`", { ...common, ...synchronous });
   },
