@@ -5,7 +5,7 @@ use crate::connection::{Connection, last_row, require_writable};
 use crate::errors::{MISSING_TABLE, classify, code, with_code};
 use crate::record::Record;
 use crate::scan::catalogs;
-use crate::sql::{self, CLEANUP_ROWS, HOLD_MS, IS_UNLOGGED, NOW_MS, READ_ONLY_STATE, RowKey};
+use crate::sql::{self, CLEANUP_ROWS, CLOCK, HOLD_MS, IS_UNLOGGED, READ_ONLY_STATE, RowKey};
 use crate::worker::Context;
 use futures_util::future::{Either, select};
 use ratelimit_core::driver::Failure;
@@ -85,12 +85,12 @@ impl Batch {
 
     async fn transact(&mut self, connection: &mut Connection, context: &Context) -> io::Result<()> {
         let recorders = Vec::from_iter(self.calls.values().flatten().filter_map(|call| call.recorder.clone()));
-        let mut read = sql::begin(context.url.synchronous_commit, self.timeout_ms());
+        let mut read = sql::begin(context.url.synchronous_commit, self.timeout_ms(), connection.is_known_linux);
         read += &sql::lock_and_read(self.calls.keys());
         read.extend(recorders.iter().map(|recorder| sql::read_catalog(recorder.name())));
         let tables = &context.history.tables;
         let reviews = context.maintains_tables && tables.needs_review();
-        read += &format!("SELECT {READ_ONLY_STATE}, {NOW_MS}");
+        read += &format!("SELECT {READ_ONLY_STATE}, {CLOCK}");
         if reviews {
             read.extend([", ", IS_UNLOGGED]);
         }
@@ -108,10 +108,13 @@ impl Batch {
             tables.review(&context.url, status.text(3)? == "t");
         }
 
-        // The first two statements with rows only set a timeout and take the locks.
-        let (server_ms, mut sets) = (status.number(2)?, sets.into_iter().skip(2));
-        let rows = sets.next().unwrap_or_default();
-        let stored = rows.iter().map(|row| Ok((row.text(0)?, row.bytes(1)?))).collect::<io::Result<HashMap<_, _>>>()?;
+        let (server_ms, mut sets) = (status.time_ms(2)?, sets.into_iter());
+        if !connection.is_known_linux {
+            connection.is_known_linux = sets.next().is_some_and(|rows| !rows.is_empty());
+        }
+        // The statement before the read only takes the locks.
+        let rows = sets.nth(1).unwrap_or_default();
+        let stored = rows.iter().map(|row| Ok((row.hex(0)?, row.bytes(1)?))).collect::<io::Result<HashMap<_, _>>>()?;
         let (mut results, mut changed) = (Vec::new(), Vec::new());
         for (key, calls) in &self.calls {
             let old = stored.get(&*key.hex).map_or(&[][..], Vec::as_slice);
@@ -151,7 +154,8 @@ impl Batch {
     pub(crate) async fn clean(&self, connection: &mut Connection) -> io::Result<bool> {
         let [catalog, records] = ["catalog_v1", "records_v1"].map(|table| sql::clean(table, wall_clock_ms()));
         // Under a short deadline, the deletion would never finish.
-        let sql = sql::begin("off", self.timeout_ms().max(500)) + &catalog + &records + "COMMIT";
+        let sql =
+            sql::begin("off", self.timeout_ms().max(500), connection.is_known_linux) + &catalog + &records + "COMMIT";
         Ok(connection.row(&sql).await?.number(0)? == CLEANUP_ROWS)
     }
 

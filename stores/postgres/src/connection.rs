@@ -12,7 +12,9 @@ use crate::sql::READ_ONLY_STATE;
 use crate::stream::{Negotiated, Stream};
 use crate::url::{Server, Url};
 use futures_util::future::{BoxFuture, Either, FutureExt, select};
+use ratelimit_shared::hex;
 use ratelimit_shared::net::{connect_tcp, first_success, resolve, within};
+use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -22,6 +24,8 @@ use tokio::time::timeout;
 use tokio_postgres::{Client, SimpleQueryMessage, SimpleQueryRow};
 
 const CANCEL_MS: u64 = 5_000;
+/// The Unix time of 2000-01-01, from which PostgreSQL counts.
+const EPOCH_MS: u64 = 946_684_800_000;
 /// After this time, the query whether a server accepts writes counts as queued by a full pooler.
 const QUEUED: Duration = Duration::from_millis(400);
 
@@ -32,6 +36,8 @@ pub(crate) struct Connection {
     pub(crate) is_encrypted: bool,
     /// Whether the server's startup parameters say that it accepts writes. PostgreSQL 13 does not send them.
     claims_writable: bool,
+    /// Whether a batch has found that the server runs on Linux. If a pooler outdates this, the server only logs more.
+    pub(crate) is_known_linux: bool,
     /// The index of its server in the URL.
     pub(crate) server: usize,
     route: Route,
@@ -163,7 +169,16 @@ impl Connector<'_> {
         let is_off = |name| driver.parameter(name) == Some("off");
         let claims_writable = is_off("in_hot_standby") && is_off("default_transaction_read_only");
         let driver = Some(driver.boxed());
-        Ok(Connection { client, driver, is_encrypted, claims_writable, server: 0, route, is_in_flight: false })
+        Ok(Connection {
+            client,
+            driver,
+            is_encrypted,
+            claims_writable,
+            is_known_linux: false,
+            server: 0,
+            route,
+            is_in_flight: false,
+        })
     }
 }
 
@@ -236,11 +251,40 @@ impl Row {
         self.text(column)?.parse().map_err(|_| unexpected())
     }
 
-    /// Decodes hexadecimal digits.
     pub(crate) fn bytes(&self, column: usize) -> io::Result<Vec<u8>> {
-        let text = self.text(column)?;
-        let byte = |at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
-        (0..text.len()).step_by(2).map(byte).collect::<Option<_>>().ok_or_else(unexpected)
+        decode_bytea(self.text(column)?).ok_or_else(unexpected)
+    }
+
+    /// Returns bytes in hexadecimal, which is how the server sends them by default.
+    pub(crate) fn hex(&self, column: usize) -> io::Result<Cow<'_, str>> {
+        Ok(match self.text(column)?.strip_prefix(r"\x") {
+            Some(digits) => digits.into(),
+            None => hex(&self.bytes(column)?).into(),
+        })
+    }
+
+    /// Returns the Unix time in a column of [`CLOCK`](crate::sql::CLOCK).
+    pub(crate) fn time_ms(&self, column: usize) -> io::Result<u64> {
+        let micros = i64::from_be_bytes(self.bytes(column)?.try_into().map_err(|_| unexpected())?);
+        EPOCH_MS.checked_add_signed(micros.div_euclid(1_000)).ok_or_else(unexpected)
+    }
+}
+
+/// Decodes either format that the setting `bytea_output` can select.
+fn decode_bytea(mut text: &str) -> Option<Vec<u8>> {
+    if let Some(hex) = text.strip_prefix(r"\x") {
+        return (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok()).collect();
+    }
+    let mut bytes = Vec::new();
+    loop {
+        let (byte, length) = match text.as_bytes() {
+            [] => return Some(bytes),
+            [b'\\', b'\\', ..] => (b'\\', 2),
+            [b'\\', ..] => (u8::from_str_radix(text.get(1..4)?, 8).ok()?, 4),
+            [byte, ..] => (*byte, 1),
+        };
+        bytes.push(byte);
+        text = text.get(length..)?;
     }
 }
 

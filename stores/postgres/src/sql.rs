@@ -2,6 +2,8 @@
 //!
 //! They keep no session state, and so work through a pooler in transaction mode. `docs/internals/postgres-tables.md`
 //! describes the stored format.
+//!
+//! The server parses and plans a batch's statements each time, so every function, operator and cast in them has a cost.
 
 use crate::record::Record;
 use ratelimit_core::Policy;
@@ -22,14 +24,16 @@ CREATE TABLE IF NOT EXISTS ratelimit.catalog_v1 (
 );";
 
 pub(crate) const NOW_MS: &str = "floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
+/// The server's time for `Row::time_ms`. It needs no arithmetic, and does not depend on `DateStyle` or `TimeZone`.
+pub(crate) const CLOCK: &str = "timestamptz_send(clock_timestamp())";
 pub(crate) const READ_ONLY_STATE: &str = "current_setting('transaction_read_only'), pg_is_in_recovery()";
 pub(crate) const COUNT_TABLES: &str =
     "(SELECT count(*) FROM pg_tables WHERE schemaname = 'ratelimit' AND tablename IN ('records_v1', 'catalog_v1'))";
 pub(crate) const PUBLISHES_ALL: &str = "EXISTS (SELECT FROM pg_publication WHERE puballtables)";
 pub(crate) const IS_UNLOGGED: &str = "EXISTS (SELECT FROM pg_class t JOIN pg_namespace s ON s.oid = relnamespace \
     WHERE nspname = 'ratelimit' AND relname = 'records_v1' AND relpersistence = 'u')";
-pub(crate) const CATALOG: &str = "SELECT encode(name, 'hex'), policies, last_used_ms FROM ratelimit.catalog_v1";
-const RECORDS: &str = "SELECT encode(key, 'hex'), encode(record, 'hex') FROM ratelimit.records_v1";
+pub(crate) const CATALOG: &str = "SELECT name, policies, last_used_ms FROM ratelimit.catalog_v1";
+const RECORDS: &str = "SELECT key, record FROM ratelimit.records_v1";
 
 /// How long a client that has stopped can hold its locks.
 pub(crate) const HOLD_MS: u64 = 1_000;
@@ -66,21 +70,29 @@ pub(crate) fn create_tables(is_durable: bool) -> String {
 }
 
 /// Without `tcp_user_timeout`, a large reply that a suspended client does not read would keep its locks. A server
-/// on another system than Linux would log each time that it lacks the option.
-pub(crate) fn begin(synchronous_commit: &str, timeout_ms: u64) -> String {
+/// on another system than Linux would log each time that it lacks the option. Unless the server is known to run on
+/// Linux, a query therefore sets it, which returns a row only there.
+pub(crate) fn begin(synchronous_commit: &str, timeout_ms: u64, is_known_linux: bool) -> String {
+    let tcp_timeout = if is_known_linux {
+        format!("SET LOCAL tcp_user_timeout = {HOLD_MS}")
+    } else {
+        format!("SELECT set_config('tcp_user_timeout', '{HOLD_MS}', true) WHERE version() LIKE '%linux%'")
+    };
     format!(
         "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = {synchronous_commit}; \
          SET LOCAL statement_timeout = {timeout_ms}; SET LOCAL idle_in_transaction_session_timeout = {HOLD_MS}; \
-         SELECT set_config('tcp_user_timeout', '{HOLD_MS}', true) WHERE version() LIKE '%linux%';"
+         {tcp_timeout};"
     )
 }
 
 /// Locks and reads sorted keys. The read is a statement of its own, so that it sees the previous holder's commit.
-pub(crate) fn lock_and_read<'a>(keys: impl Iterator<Item = &'a RowKey> + Clone) -> String {
-    let (locks, keys) = (list(keys.clone().map(|key| key.lock.to_string())), list(keys.map(|key| bytea(&key.hex))));
-    format!(
-        "SELECT count(pg_advisory_xact_lock(id)) FROM unnest('{{{locks}}}'::bigint[]) id; {RECORDS} WHERE key IN ({keys});"
-    )
+pub(crate) fn lock_and_read<'a>(keys: impl ExactSizeIterator<Item = &'a RowKey> + Clone) -> String {
+    let ids = list(keys.clone().map(|key| key.lock.to_string()));
+    let locks = match keys.len() {
+        1 => format!("pg_advisory_xact_lock({ids})"),
+        _ => format!("count(pg_advisory_xact_lock(id)) FROM unnest('{{{ids}}}'::bigint[]) id"),
+    };
+    format!("SELECT {locks}; {RECORDS} WHERE key IN ({});", list(keys.map(|key| bytea(&key.hex))))
 }
 
 /// Stores each record with its expiry, or deletes it if it is empty.
@@ -142,9 +154,9 @@ fn digest(name: &str, policies: &[Policy]) -> String {
     hex(&identity(name, policies)[..16])
 }
 
-/// Unlike a `'\x…'` literal, this does not depend on a setting.
+/// Unlike a `'\x…'` literal, this does not depend on a setting. The context must give it its type.
 fn bytea(hex: &str) -> String {
-    ["decode('", hex, "','hex')"].concat()
+    [r"E'\\x", hex, "'"].concat()
 }
 
 fn list(items: impl Iterator<Item = String>) -> String {

@@ -5,6 +5,7 @@
 
 mod format;
 mod rows;
+mod statements;
 mod timers;
 mod urls;
 

@@ -1,0 +1,78 @@
+//! What a check makes the server do, and the settings that it runs under.
+
+use crate::{host_of, open};
+use ratelimit_core::AsKey;
+use ratelimit_shared::wall_clock_ms;
+use ratelimit_testkit::PostgresServer;
+use tokio::net::TcpStream;
+use tokio_postgres::{Config, NoTls};
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn a_sequential_check_has_ten_statements_of_which_four_are_planned() {
+    let server = PostgresServer::start(&[]);
+    let options = "-c+log_parser_stats%3Don+-c+debug_print_plan%3Don";
+    let counts = open(&format!("{}?options={options}", server.url), "sliding 5/day");
+    let log = || server.run("SELECT pg_read_file(current_setting('data_directory') || '/../log')");
+    // The second call follows the first cleanup.
+    for _ in 0..2 {
+        let _ = counts.decide("ada".as_key(), None, 1, true).await.unwrap();
+    }
+    for key in ["ada", "new"] {
+        let before = log().len();
+        assert!(counts.decide(key.as_key(), None, 1, true).await.unwrap().is_allowed());
+        let added = log().split_off(before);
+        let count = |text| added.matches(text).count();
+        assert_eq!(count("PARSER STATISTICS"), 2, "round trips");
+        assert_eq!(count("PARSE ANALYSIS STATISTICS"), 10, "statements");
+        // Elsewhere, `tcp_user_timeout` needs a query.
+        let extra = usize::from(!cfg!(target_os = "linux"));
+        assert_eq!(count("{PLANNEDSTMT"), 4 + extra, "plans");
+        assert_eq!(count("plan_node_id"), 5 + extra, "plan nodes");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs pgbouncer"]
+async fn each_batch_has_its_settings_and_leaves_none_in_a_pooled_session() {
+    let server = PostgresServer::start(&["--pooler"]);
+    let counts = open(&server.url, "sliding 5/day");
+    let _ = counts.decide("ada".as_key(), None, 1, true).await.unwrap();
+    server.run(
+        "ALTER TABLE ratelimit.records_v1 ADD CHECK (current_setting('synchronous_commit') = 'off'
+         AND current_setting('statement_timeout') <> '0' AND current_setting('idle_in_transaction_session_timeout') = '1s'
+         AND (current_setting('tcp_user_timeout') = '1000' OR version() NOT LIKE '%linux%')) NOT VALID",
+    );
+    // A connection's first batch differs from the later ones.
+    let counts = open(&server.url, "sliding 5/day");
+    for remaining in [3, 2] {
+        assert_eq!(counts.decide("ada".as_key(), None, 1, true).await.unwrap().remaining, remaining);
+    }
+
+    // PgBouncer hands out the session that was used last.
+    let socket = TcpStream::connect(host_of(&server.url)).await.unwrap();
+    let (client, driver) = server.url.parse::<Config>().unwrap().connect_raw(socket, NoTls).await.unwrap();
+    tokio::spawn(driver);
+    let left = "SELECT name FROM pg_settings WHERE source = 'session' AND name ~ 'timeout|commit|isolation' \
+        UNION SELECT name FROM pg_prepared_statements";
+    let rows = client.query_typed(left, &[]).await.unwrap();
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.get::<_, &str>(0))), [""; 0]);
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn keys_and_the_clock_are_read_alike_under_any_text_format() {
+    let server = PostgresServer::start(&[]);
+    let unusual =
+        "-c+bytea_output%3Descape+-c+standard_conforming_strings%3Doff+-c+DateStyle%3DGerman+-c+TimeZone%3DUTC-3";
+    let urls = [server.url.clone(), format!("{}?options={unusual}", server.url)];
+    let [plain, unusual] = urls.map(|url| open(&url, "sliding 5/day"));
+    for key in Vec::from_iter(0..=u8::MAX).chunks(32).chain([&br"\x41\101\"[..]]) {
+        for (counts, remaining) in [(&plain, 4), (&unusual, 3), (&plain, 2)] {
+            let before_ms = wall_clock_ms();
+            let decision = counts.decide(key.as_key(), None, 1, true).await.unwrap();
+            assert_eq!(decision.remaining, remaining);
+            assert!((before_ms..=wall_clock_ms()).contains(&decision.at_ms));
+        }
+    }
+}
