@@ -1,7 +1,7 @@
 //! `HostLimiter`: the operations of core's `Limiter`, over a file.
 
 use super::options::OpenOptions;
-use crate::backend::open_backend;
+use crate::open_backend;
 use ratelimit_core::driver::{Operation, Reply, Supervisor};
 use ratelimit_core::{AsKey, Decision, Error, Field, KeyRef, Policy, Stats};
 use ratelimit_shared::OpenError;

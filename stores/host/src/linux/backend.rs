@@ -1,6 +1,6 @@
 //! The file store as a `Backend` for core's driver.
 
-use crate::current::CurrentFile;
+use super::current::CurrentFile;
 use ratelimit_core::driver::{Backend, Capabilities, Operation, Query, Reply, Sent, Settings, Times};
 use ratelimit_core::{KeyRef, Policy, Records};
 use ratelimit_shared::OpenError;
@@ -21,7 +21,7 @@ struct FileBackend {
 /// Opens the counters of a limit in the directory `path`.
 ///
 /// # Errors
-/// If a policy is out of range, the directory or file cannot be used, or the system is not Linux.
+/// If a policy is out of range, or the directory or file cannot be used.
 #[doc(hidden)]
 pub fn open_backend(
     path: &Path,
@@ -32,8 +32,7 @@ pub fn open_backend(
     let file = CurrentFile::open(path, name, policies, settings.clone())?;
     let address: Arc<str> = format!("file://{}", path.display()).into();
     let recorder = settings.creates.then(|| Arc::new(Recorder::new(&address, name, policies)));
-    #[cfg(all(target_os = "linux", target_endian = "little"))]
-    recorder.iter().for_each(|recorder| crate::catalog::record(path, recorder));
+    recorder.iter().for_each(|recorder| super::catalog::record(path, recorder));
     Ok(Arc::new(FileBackend { file: Arc::new(file), view: None, address, recorder }))
 }
 

@@ -1,15 +1,15 @@
 //! Initialization by the only process that has a file open: it recreates the lock and reads Unix time. If the table may
 //! be inconsistent or has version 1, it also validates and converts every key.
 
-use crate::boot::BootId;
-use crate::clock::boot_ms;
-use crate::layout::{KEY, SLOT_BYTES, SLOTS_AT, STATE_AT, Start, State};
-use crate::lock_wait::LockWait;
-use crate::map::{Locked, Map};
-use crate::open::{OpenRequest, io_error};
-use crate::room::{self, FIRST_SLOTS};
-use crate::row::{RowSource, expiry_if_intact, with_row};
-use crate::table::{RESERVE, Table, narrow};
+use super::boot::BootId;
+use super::clock::boot_ms;
+use super::layout::{KEY, SLOT_BYTES, SLOTS_AT, STATE_AT, Start, State};
+use super::lock_wait::LockWait;
+use super::map::{Locked, Map};
+use super::open::{OpenRequest, io_error};
+use super::room::{self, FIRST_SLOTS};
+use super::row::{RowSource, expiry_if_intact, with_row};
+use super::table::{RESERVE, Table, narrow};
 use ratelimit_core::Records;
 use ratelimit_shared::{OpenError, wall_clock_ms};
 use std::fs::File;

@@ -3,8 +3,8 @@
 //! The range of positions alone determines which nodes exist. A write outside it is invisible until the key's record
 //! has the new range, so a process can safely die at any time before that.
 
-use crate::layout::{NODE, Slot};
-use crate::table::{Table, narrow};
+use super::layout::{NODE, Slot};
+use super::table::{Table, narrow};
 use ratelimit_core::records::Grant;
 use std::ops::Range;
 use std::sync::atomic::{Ordering, compiler_fence};
@@ -70,7 +70,7 @@ impl Slot {
     /// Writes a number. The fence keeps the compiler from moving later writes before it.
     fn set<const N: usize>(&mut self, at: usize, bytes: [u8; N]) {
         #[cfg(test)]
-        crate::table::tests::die_if_due();
+        super::table::tests::die_if_due();
         self.bytes[at..at + N].copy_from_slice(&bytes);
         compiler_fence(Ordering::SeqCst);
     }

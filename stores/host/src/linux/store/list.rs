@@ -1,8 +1,8 @@
 //! Reads the usage of all keys in a file, for `ratelimit key list`.
 
 use super::{Next, Store};
-use crate::layout::KEY;
-use crate::row::{RowSource, with_row};
+use crate::linux::layout::KEY;
+use crate::linux::row::{RowSource, with_row};
 use ratelimit_core::driver::Settings;
 use ratelimit_core::{Policy, Records, Usage};
 use ratelimit_shared::hex;

@@ -1,8 +1,8 @@
 //! A process dies at each mark of each change; the next one finds every other key as it was.
 
 use super::{Record, Table};
-use crate::layout::{CONTENT, FREE, Slot, State};
-use crate::row::{Row, RowSource, expiry_if_intact, with_row};
+use crate::linux::layout::{CONTENT, FREE, Slot, State};
+use crate::linux::row::{Row, RowSource, expiry_if_intact, with_row};
 use ratelimit_core::records::{Action, Back};
 use ratelimit_core::{AsKey, Decision, Policy, Records};
 use ratelimit_shared::StoredKey;

@@ -1,7 +1,7 @@
 //! What an operation reports if it does not get the lock.
 
 use super::Store;
-use crate::lock_wait::LockWait;
+use crate::linux::lock_wait::LockWait;
 use ratelimit_core::driver::Failure;
 use ratelimit_core::{Policy, Records};
 use std::path::Path;

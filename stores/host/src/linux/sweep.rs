@@ -3,9 +3,9 @@
 //! A sweep has a number, a time and the next slot to test. Each call tests a few slots. Operations whose result depends
 //! on the sweep finish it in batches, and release the lock between them.
 
-use crate::layout::KEY;
-use crate::table::{Record, Table};
-use crate::tree;
+use super::layout::KEY;
+use super::table::{Record, Table};
+use super::tree;
 use ratelimit_core::Records;
 use ratelimit_core::records::MAX_AHEAD_MS;
 use ratelimit_shared::StoredKey;

@@ -1,7 +1,7 @@
 //! The file that a limit uses now. If the program has closed its descriptor and the path no longer leads to it, it can
 //! neither grow nor be mapped again, so the limit moves to the file that is at the path.
 
-use crate::store::Store;
+use super::store::Store;
 use ratelimit_core::driver::{Failure, Reply, Settings};
 use ratelimit_core::{Policy, Records};
 use ratelimit_shared::{OpenError, now_ms, uncancellable, validate};

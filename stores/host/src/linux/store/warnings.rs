@@ -1,6 +1,6 @@
 //! The warnings about an open file. They call the user's function, so the file must not be locked.
 
-use crate::clock::boot_ms;
+use crate::linux::clock::boot_ms;
 use ratelimit_core::records::{MAX_AHEAD_MS, WrongClock};
 use ratelimit_shared::{Warner, wall_clock_ms};
 use std::io;

@@ -1,7 +1,7 @@
 //! Recovery after a crash or corruption: the next owner of the lock keeps the intact keys and relinks them.
 
 use super::{Table, mark, narrow};
-use crate::layout::FREE;
+use crate::linux::layout::FREE;
 use std::sync::atomic::Ordering;
 
 impl Table<'_> {

@@ -1,10 +1,10 @@
 //! Processes with and without a boot ID use one file.
 
 use super::{OpenRequest, RELEASING, identity, open_file, this_process};
-use crate::boot::{BootId, has_boot_time};
-use crate::layout::{STATE_AT, Start, State};
-use crate::lock_wait::LockWait;
-use crate::map::Map;
+use crate::linux::boot::{BootId, has_boot_time};
+use crate::linux::layout::{STATE_AT, Start, State};
+use crate::linux::lock_wait::LockWait;
+use crate::linux::map::Map;
 use ratelimit_core::{Policy, Records};
 use ratelimit_shared::{OpenError, Warner, default_settings};
 use std::mem::offset_of;

@@ -9,8 +9,8 @@ mod repair;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use crate::layout::{CONTENT, FREE, KEY, PART, Slot, State};
-use crate::tree::{self, Tree};
+use super::layout::{CONTENT, FREE, KEY, PART, Slot, State};
+use super::tree::{self, Tree};
 use ratelimit_shared::StoredKey;
 use siphasher::sip::SipHasher24;
 use smallvec::SmallVec;

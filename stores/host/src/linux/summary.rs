@@ -1,9 +1,9 @@
 //! Reads how full a file is and what time it has, for `ratelimit doctor`. It neither writes nor takes the table's lock.
 
-use crate::boot::BootId;
-use crate::catalog::is_in_use;
-use crate::clock::boot_ms;
-use crate::layout::{KEY, SLOT_BYTES, SLOTS_AT, STATE_AT, Slot, Start, State, VERSION};
+use super::boot::BootId;
+use super::catalog::is_in_use;
+use super::clock::boot_ms;
+use super::layout::{KEY, SLOT_BYTES, SLOTS_AT, STATE_AT, Slot, Start, State, VERSION};
 use ratelimit_shared::wall_clock_ms;
 use std::fs::File;
 use std::io::{self, BufReader, Read};

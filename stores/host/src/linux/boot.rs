@@ -1,7 +1,7 @@
 //! Tells whether a file's header was written since this machine booted. If not, its lock and its clock are stale.
 
-use crate::clock::boot_ms;
-use crate::layout::{STATE_AT, State};
+use super::clock::boot_ms;
+use super::layout::{STATE_AT, State};
 use ratelimit_shared::wall_clock_ms;
 use std::fs::{self, File};
 use std::mem::offset_of;

@@ -1,8 +1,8 @@
 //! Tests a file's lock without taking it, for `ratelimit doctor`.
 
 use super::{shareable, this_process};
-use crate::layout::{SLOTS_AT, START_BYTES, Start, VERSION};
-use crate::{map::Map, owner};
+use crate::linux::layout::{SLOTS_AT, START_BYTES, Start, VERSION};
+use crate::linux::{map::Map, owner};
 use rustix::fs::{FlockOperation, flock};
 use std::{fs::File, io, os::unix::fs::FileExt, path::Path};
 

@@ -1,8 +1,8 @@
 //! Space on disk or in memory. It is reserved before it is touched, because a write to a mapped page without backing
 //! space would kill the process.
 
-use crate::layout::{SLOTS_AT, bytes_of};
-use crate::map::max_file_bytes;
+use super::layout::{SLOTS_AT, bytes_of};
+use super::map::max_file_bytes;
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use rustix::io::Errno;
 use std::fs::{File, Metadata};

@@ -6,8 +6,8 @@
 //! A merge also writes to the tree immediately. Each write leaves a valid log with all permits, because the charge may
 //! never be stored: the process can die, or retry after the file has grown.
 
-use crate::table::Table;
-use crate::tree::{LEAF, Tree};
+use super::table::Table;
+use super::tree::{LEAF, Tree};
 use ratelimit_core::records::{Grant, GrantList};
 use smallvec::SmallVec;
 use std::cell::{Cell, RefCell};

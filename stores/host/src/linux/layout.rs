@@ -2,7 +2,7 @@
 //!
 //! Every bit pattern is valid for every field, so a corrupt file causes no undefined behavior.
 
-use crate::boot::BootId;
+use super::boot::BootId;
 use std::sync::atomic::AtomicU32;
 
 pub(crate) const MAGIC: [u8; 8] = *b"RLHOST\r\n";

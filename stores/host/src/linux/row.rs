@@ -1,8 +1,8 @@
 //! The unpacked state of one key: read from the table, updated by a decision and written back.
 
-use crate::grants::{GrantBuffer, Grants, LogContext};
-use crate::table::{Record, Table, parts_for};
-use crate::tree::{self, TREE_BYTES, Tree, WITH_TREES, slots_of};
+use super::grants::{GrantBuffer, Grants, LogContext};
+use super::table::{Record, Table, parts_for};
+use super::tree::{self, TREE_BYTES, Tree, WITH_TREES, slots_of};
 use ratelimit_core::Records;
 use ratelimit_core::records::{GrantList, Unpacked};
 use ratelimit_shared::StoredKey;

@@ -3,11 +3,11 @@
 //! The lock is a robust process-shared mutex: if its owner dies, the next caller gets it. `pthread_mutex_timedlock` is
 //! not used, because it waits by the wall clock, which can be set back.
 
-use crate::descriptor::Descriptor;
-use crate::layout::{LOCK_AT, LOCK_BYTES, SLOTS_AT, STATE_AT, Slot, State, TURNS_AT, URGENT_AT, bytes_of};
-use crate::lock_wait::{LockWait, Owner};
-use crate::table::Table;
-use crate::{owner, room};
+use super::descriptor::Descriptor;
+use super::layout::{LOCK_AT, LOCK_BYTES, SLOTS_AT, STATE_AT, Slot, State, TURNS_AT, URGENT_AT, bytes_of};
+use super::lock_wait::{LockWait, Owner};
+use super::table::Table;
+use super::{owner, room};
 use ratelimit_core::driver::Failure;
 use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 use std::fs::File;
@@ -267,7 +267,7 @@ impl Locked<'_> {
     /// Enlarges the file to at least this many slots.
     ///
     /// # Errors
-    /// If there is no space, or the file is [lost](crate::descriptor::LOST). The table is then unchanged.
+    /// If there is no space, or the file is [lost](super::descriptor::LOST). The table is then unchanged.
     pub(crate) fn grow(&mut self, needed: u64) -> io::Result<()> {
         let slots = self.0.descriptor.with(|file, metadata| room::grow(file, metadata, needed))?;
         self.0.map_slots(slots as usize)?;

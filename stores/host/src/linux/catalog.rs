@@ -3,9 +3,9 @@
 //! It is written only while a limit is opened, which can be months ago. So a reader also asks each limit's file when it
 //! was last in use.
 
-use crate::layout::{STATE_AT, State};
-use crate::names;
-use crate::open::undo_umask;
+use super::layout::{STATE_AT, State};
+use super::names;
+use super::open::undo_umask;
 use ratelimit_shared::catalog::{Catalog, Entry, Recorder, is_future, updated};
 use ratelimit_shared::{above_standard_streams, identity, wall_clock_ms};
 use rustix::fs::{FlockOperation, flock};

@@ -6,11 +6,11 @@ pub(crate) mod inspect;
 #[cfg(test)]
 mod tests;
 
-use crate::boot::{BootId, has_boot_time};
-use crate::layout::{SLOTS_AT, START_BYTES, Start, State, VERSION};
-use crate::map::{LOCK_KIND, Map};
-use crate::names::{stem, warn_of_other_policies};
-use crate::prepare::prepare;
+use super::boot::{BootId, has_boot_time};
+use super::layout::{SLOTS_AT, START_BYTES, Start, State, VERSION};
+use super::map::{LOCK_KIND, Map};
+use super::names::{stem, warn_of_other_policies};
+use super::prepare::prepare;
 use ratelimit_core::Records;
 use ratelimit_core::driver::ignored_cap_warning;
 use ratelimit_shared::{OpenError, Warner, above_standard_streams, identity};
