@@ -4,6 +4,7 @@
 mod recent;
 #[cfg(feature = "std")]
 mod system;
+pub(crate) mod throttle;
 
 use crate::error::{Error, Field, MAX_NOW_MS};
 #[cfg(feature = "std")]

@@ -40,6 +40,7 @@ mod usage;
 mod wait;
 mod warnings;
 
+pub use crate::clock::throttle::Throttle;
 #[cfg(feature = "std")]
 pub use crate::hash::process_randomness;
 pub use crate::key::OwnedKey;

@@ -7,6 +7,7 @@ use super::error::{CallError, Failure};
 use super::health::Health;
 use super::names::decimal;
 use super::supervisor::Supervisor;
+use crate::clock::throttle::Throttle;
 use crate::error::write_quoted;
 use crate::operation::Operation;
 use crate::records::WrongClock;
@@ -86,8 +87,8 @@ impl Default for Warnings {
 
 #[derive(Default)]
 struct State {
-    /// By topic, when its next warning is due.
-    due_ms: [u64; 10],
+    /// One for each topic.
+    throttles: [Throttle; Topic::StoreBehind as usize + 1],
     /// At most one for each topic.
     queue: Vec<(Topic, String)>,
     /// The server whose failure was reported last, until its recovery is reported.
@@ -233,9 +234,9 @@ impl Supervisor {
         let (warnings, now_ms) = (&self.limit.warnings, self.limit.clock.now_ms());
         let mut state = warnings.state.lock();
         // `reset` and `clear` do not report a failure to their caller, so their warnings are not throttled.
-        let is_due = now_ms >= state.due_ms[topic as usize] || matches!(topic, Topic::Reset | Topic::Clear);
-        if is_due && state.queue.iter().all(|(queued, _)| *queued != topic) {
-            state.due_ms[topic as usize] = now_ms + topic.repeat_ms();
+        let is_exempt = matches!(topic, Topic::Reset | Topic::Clear);
+        let is_new = state.queue.iter().all(|(queued, _)| *queued != topic);
+        if is_new && (is_exempt || state.throttles[topic as usize].allows(now_ms, topic.repeat_ms())) {
             state.queue.push((topic, text()));
             state.failed = failed.cloned().or(state.failed.take());
             warnings.is_pending.store(1, Ordering::Relaxed);

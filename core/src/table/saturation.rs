@@ -1,7 +1,7 @@
 //! The warning that a table is full: when it is due, and what it says. All tables in memory and in files share it.
 
+use crate::clock::throttle::Throttle;
 use crate::decimal::Decimal;
-use crate::sync::{AtomicU64, Ordering};
 use alloc::boxed::Box;
 use alloc::string::String;
 
@@ -9,9 +9,7 @@ use alloc::string::String;
 const REPEAT_MS: u64 = 60_000;
 
 #[derive(Default)]
-pub(crate) struct Saturation {
-    due_ms: AtomicU64,
-}
+pub(crate) struct Saturation(Throttle);
 
 /// How a table in memory warns by itself.
 pub(crate) struct SaturationWarner {
@@ -23,8 +21,7 @@ pub(crate) struct SaturationWarner {
 impl Saturation {
     /// Notes a saturated decision, and returns whether its caller has to warn.
     pub(crate) fn should_warn(&self, now_ms: u64) -> bool {
-        let next = |due_ms| (now_ms >= due_ms).then_some(now_ms + REPEAT_MS);
-        self.due_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
+        self.0.allows(now_ms, REPEAT_MS)
     }
 
     /// Returns the warning. `start` names what is full, and ends with a verb.

@@ -2,7 +2,9 @@
 
 use crate::clock::now_ms;
 use crate::settings::{OnStoreError, Warner, default_settings};
-use ratelimit_core::driver::{Broken, DEFAULT_DEADLINE_MS, Health, OnFailure, Operation, Reply, Settings, Supervisor};
+use ratelimit_core::driver::{
+    Broken, DEFAULT_DEADLINE_MS, Health, OnFailure, Operation, Reply, Settings, Supervisor, Throttle,
+};
 use ratelimit_core::{DEFAULT_MAX_IDENTITIES, DecidedBy, Decision, Error, Field, KeyRef, Policy};
 use std::fmt;
 use std::sync::Arc;
@@ -38,8 +40,7 @@ pub struct Fallback {
     /// A handle whose store always fails.
     without_store: Arc<Supervisor>,
     health: Health,
-    /// Throttles warnings to one a second.
-    warnings: Health,
+    warnings: Throttle,
     warner: Warner,
 }
 
@@ -76,7 +77,7 @@ impl Fallback {
             Ok(_) => self.health.answered(now_ms(), false),
             Err(error) => {
                 self.health.failed(now_ms(), error);
-                if self.warnings.take_probe(now_ms()) {
+                if self.warnings.allows(now_ms(), 1_000) {
                     let effect = self.without_store.settings().on_failure.effect();
                     self.warner.warn(&format!("the {} of a limit cannot be used, so {effect}: {error}", self.what));
                 }

@@ -1,10 +1,10 @@
 //! The warnings about an open file. They call the user's function, so the file must not be locked.
 
 use crate::linux::clock::boot_ms;
+use ratelimit_core::driver::Throttle;
 use ratelimit_core::records::{MAX_AHEAD_MS, WrongClock};
 use ratelimit_shared::{Warner, wall_clock_ms};
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The minimum interval between two warnings of one kind.
 const REPEAT_MS: u64 = 60_000;
@@ -19,18 +19,6 @@ pub(super) struct Warnings {
     clamped: Throttle,
     comparison: Throttle,
     other_time: Throttle,
-}
-
-/// The time from which something may happen again.
-#[derive(Default)]
-struct Throttle(AtomicU64);
-
-impl Throttle {
-    #[inline]
-    fn allows(&self, now_ms: u64, interval_ms: u64) -> bool {
-        let next = |due_ms| (now_ms >= due_ms).then_some(now_ms + interval_ms);
-        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
-    }
 }
 
 impl Warnings {
