@@ -1,6 +1,6 @@
 //! The PostgreSQL backend of one limiter.
 
-use crate::call::Rules;
+use crate::call::{Call, Rules};
 use crate::errors::classify;
 use crate::link::Link;
 use crate::scan::Scan;
@@ -12,7 +12,7 @@ use ratelimit_core::records::WrongClock;
 use ratelimit_core::{KeyRef, Policy, Records, WindowStep};
 use ratelimit_redis_script::key;
 use ratelimit_shared::catalog::Recorder;
-use ratelimit_shared::net::lifetime_ms;
+use ratelimit_shared::net::{lifetime_ms, reply_channel, send_until_ms};
 use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, deferred, now_ms};
 use std::future::ready;
 use std::io;
@@ -49,7 +49,10 @@ impl PostgresCounts {
         match (key, query) {
             (Some(key), _) => {
                 let recorder = self.recorder.as_ref().filter(|recorder| recorder.begin_write(now_ms())).cloned();
-                self.link.send(query, key, Arc::clone(&self.rules), recorder, times)
+                let times = Times { send_until_ms: send_until_ms(times), ..times };
+                let (reply, replied) = reply_channel();
+                self.link.send(Call { key, query, rules: Arc::clone(&self.rules), times, recorder, reply });
+                replied
             }
             // A task keeps running if the caller cancels, because a partial clear is useless.
             (None, Query::Apply(Operation::Clear)) => {

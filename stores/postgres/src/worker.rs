@@ -31,7 +31,7 @@ pub(crate) struct Context {
     pub(crate) health: Arc<Health>,
     pub(crate) history: Arc<History>,
     /// Signals that the last limiter was closed.
-    pub(crate) disconnect: Arc<Notify>,
+    pub(crate) disconnect: Notify,
     /// Whether it creates the tables and deletes expired rows, which the CLI does not.
     pub(crate) maintains_tables: bool,
 }
@@ -72,9 +72,9 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    pub(crate) fn new(context: Context, inbox: UnboundedReceiver<Call>) -> Worker {
+    pub(crate) fn new(context: Arc<Context>, inbox: UnboundedReceiver<Call>) -> Worker {
         Worker {
-            context: Arc::new(context),
+            context,
             inbox,
             queue: VecDeque::new(),
             connection: None,

@@ -29,6 +29,7 @@ const REFRESH: Duration = Duration::from_secs(10);
 
 /// Which server has which keys.
 pub(crate) struct Routes {
+    address: Arc<Address>,
     /// The first slot of each range, ascending. Empty until the servers are known.
     ranges: Vec<(u16, Arc<Peer>)>,
     pub(crate) discovery_nodes: Vec<Node>,
@@ -40,7 +41,8 @@ impl Routes {
     /// Returns the initial routes, from the URL alone.
     pub(crate) fn first(address: &Arc<Address>) -> Routes {
         let server = (address.kind == Kind::Server).then(|| (0, Peer::new(address, &address.nodes[0])));
-        Routes { ranges: Vec::from_iter(server), discovery_nodes: address.nodes.clone(), search: Arc::default() }
+        let (ranges, discovery_nodes) = (Vec::from_iter(server), address.nodes.clone());
+        Routes { address: address.clone(), ranges, discovery_nodes, search: Arc::default() }
     }
 
     /// Returns the server of a slot. An unassigned slot maps to a neighbor, whose error reply explains the problem.
@@ -69,11 +71,8 @@ pub(crate) struct Router {
 }
 
 impl Router {
-    pub(crate) fn new(
-        address: Arc<Address>,
-        routes: Arc<ArcSwap<Routes>>,
-        inbox: UnboundedReceiver<RedisCall>,
-    ) -> Router {
+    pub(crate) fn new(routes: Arc<ArcSwap<Routes>>, inbox: UnboundedReceiver<RedisCall>) -> Router {
+        let address = routes.load().address.clone();
         let ((sender, events), mut watchers) = (unbounded_channel(), JoinSet::new());
         if let Kind::Sentinel(service) = &address.kind {
             for index in 0..address.nodes.len() {
@@ -218,7 +217,8 @@ impl Router {
         self.routes.load().search.answered(now_ms(), false);
         let ranges = primaries.iter().map(|(first, node)| (*first, self.peer(node))).collect();
         // Calls now use their server's health. Dropping that of discovery lets the driver report its recovery.
-        self.routes.store(Arc::new(Routes { ranges, discovery_nodes, search: Arc::default() }));
+        let routes = Routes { address: self.address.clone(), ranges, discovery_nodes, search: Arc::default() };
+        self.routes.store(Arc::new(routes));
         let mut calls = mem::take(&mut self.hints.unrouted);
         self.servers.retain_mut(|server| {
             calls.append(&mut server.waiting);

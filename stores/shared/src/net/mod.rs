@@ -1,13 +1,15 @@
-//! What the stores with connections of their own have in common: sockets, TLS, and the pacing of attempts.
+//! What the stores with connections of their own have in common: their task, sockets, TLS, and the pacing of attempts.
 
 mod attempts;
 mod backoff;
 mod file;
 mod socket;
+mod task;
 mod tls;
 
 pub use attempts::{Attempts, first_success, lifetime_ms, reconnect_after_ms, timeout_error, with_health, within};
 pub use backoff::Backoff;
 pub use file::File;
 pub use socket::{connect_tcp, resolve};
+pub use task::{StoreTask, reply_channel, send_until_ms};
 pub use tls::{Tls, Trust, is_security_option, set_runtime_roots};
