@@ -3,7 +3,7 @@
 use core::cell::Cell;
 use core::ffi::{c_char, c_void};
 use core::mem::ManuallyDrop;
-use ratelimit_core::driver::{Failure, Incrementer, Task};
+use ratelimit_core::driver::{Executor, Failure, Incrementer, Task};
 use ratelimit_core::{Clock, Hit};
 use std::ffi::CString;
 use std::future::poll_fn;
@@ -75,7 +75,9 @@ impl Incrementer for OnPoller {
             Poll::Pending
         }))
     }
+}
 
+impl Executor for OnPoller {
     /// A poller waits for the function however long it takes, so only a cancelled call leaves a task behind.
     fn spawn(&self, _: Task<()>, _: u64) {}
 

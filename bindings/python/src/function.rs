@@ -3,7 +3,7 @@
 use crate::outbox::{Job, Outbox};
 use pyo3::prelude::*;
 use ratelimit_any::process_id;
-use ratelimit_core::driver::{Failure, Incrementer, Task};
+use ratelimit_core::driver::{Executor, Failure, Incrementer, Task};
 use ratelimit_core::{Clock, Hit};
 use std::mem;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,7 +19,9 @@ impl Incrementer for Outbox {
         let abandoned = |_| Err(Failure::not_sent());
         Box::pin(async move { count.await.unwrap_or_else(abandoned) })
     }
+}
 
+impl Executor for Outbox {
     /// The task ends with its job, so it needs no timeout.
     fn spawn(&self, task: Task<()>, _: u64) {
         Arc::new(LateReader { task: Mutex::new(Some(task)), process: process_id() }).wake();

@@ -4,7 +4,7 @@
 use crate::call::{PendingCall, PollCall};
 use crate::outbox::{Job, Outbox};
 use pyo3::prelude::*;
-use ratelimit_core::driver::{Step, Task};
+use ratelimit_core::driver::{Executor, Step, Task};
 use ratelimit_core::queue::timeout_ms;
 use ratelimit_redis_script::errors::NOT_SENT;
 use std::cell::Cell;
@@ -49,7 +49,9 @@ impl ratelimit_redis_script::Client for Client {
     fn wall_clock_ms(&self) -> u64 {
         ratelimit_any::wall_clock_ms()
     }
+}
 
+impl Executor for Client {
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         let (timeout, outbox) = (Duration::from_millis(at_most_ms), self.outbox.clone());
         let background = BackgroundTask { task, started: Instant::now(), timeout, outbox, has_ended: false };

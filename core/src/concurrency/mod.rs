@@ -63,13 +63,13 @@ impl Places {
         if wide.settings().lockout_ms.is_some() {
             return Err("lockout_ms does not apply to a concurrency limit; leave it out".into());
         }
-        let lease_ms = lease_ms_of(wide.policies()).filter(|_| wide.backend().has_quotas()).ok_or(UNSUPPORTED_STORE)?;
+        let lease_ms = lease_ms_of(wide.policies()).filter(|_| wide.profile.has_quotas).ok_or(UNSUPPORTED_STORE)?;
         let places = Places {
             wide: Arc::clone(wide),
             view: Arc::clone(wide),
             limit: WIDE_LIMIT,
             lease_ms,
-            is_in_memory: wide.backend().transport() == Transport::Memory,
+            is_in_memory: wide.profile.transport == Transport::Memory,
             ledger: wide.extension(),
             schedule: Arc::default(),
             postponed: Arc::default(),
@@ -167,11 +167,11 @@ impl Places {
         let (wide, key, all) = (Arc::clone(&self.wide), OwnedKey::new(key), Arc::clone(&self.postponed));
         let postponed = async move {
             while !wide.is_closed() && wide.awaits_probe(key.as_key()) {
-                wide.backend().sleep(POSTPONE_MS + Arc::strong_count(&all) as u64 / MAX_POLLS_PER_MS).await;
+                wide.backend().executor().sleep(POSTPONE_MS + Arc::strong_count(&all) as u64 / MAX_POLLS_PER_MS).await;
             }
             drop(wide.roll_back(key.as_key(), grant, None, i64::MAX));
         };
-        self.wide.backend().spawn(Box::pin(postponed), self.lease_ms);
+        self.wide.backend().executor().spawn(Box::pin(postponed), self.lease_ms);
         Call::done(())
     }
 }

@@ -1,13 +1,13 @@
 //! What the supervisor needs of a store, and the stores that need no I/O.
 
 use super::error::Failure;
+use super::executor::Executor;
 use super::health::Health;
 use super::query::Query;
 use crate::key::KeyRef;
 use crate::limiter::{Limiter, apply_in_memory};
 use crate::operation::Reply;
 use crate::policy::Policy;
-use crate::queue::{Permits, Queue};
 use crate::records::WrongClock;
 use crate::sync::Shared;
 use alloc::boxed::Box;
@@ -49,7 +49,7 @@ impl Capabilities {
 pub enum Transport {
     /// The store is in this process, and never fails.
     Memory,
-    /// The store has connections of its own. It implements [`Backend::health`] and [`Backend::sleep`], keeps the
+    /// The store has connections of its own. It implements [`Backend::health`] and [`Executor::sleep`], keeps the
     /// operations on a key FIFO, and ends each of them at some time.
     Connections,
     /// Independent requests to so many servers. With more than one, the store implements [`Backend::shard`].
@@ -68,6 +68,38 @@ impl Transport {
     pub(super) fn has_connections(self) -> bool {
         cfg!(feature = "std") && self == Transport::Connections
     }
+}
+
+/// The fixed properties of a store.
+#[derive(Clone, Copy, Debug)]
+pub struct Profile {
+    pub capabilities: Capabilities,
+    pub transport: Transport,
+    /// Whether the store has `Charge`, `Release` and `Block`.
+    pub has_quotas: bool,
+    /// Whether the store has [`Query::Usage`].
+    pub has_usage: bool,
+    /// How many keys of one `check_many` may be in flight on the store's connections. A healthy store decides that many
+    /// in a small part of a deadline.
+    pub chunk_keys: usize,
+}
+
+impl Profile {
+    #[inline]
+    #[must_use]
+    pub fn new(capabilities: Capabilities, transport: Transport) -> Profile {
+        let has_quotas = !matches!(capabilities, Capabilities::OnlyCounts);
+        Profile { capabilities, transport, has_quotas, has_usage: has_quotas, chunk_keys: 1_024 }
+    }
+}
+
+/// What a store has found out for the operator.
+#[derive(Debug)]
+pub enum StoreWarning {
+    Clock(WrongClock),
+    /// A problem with the limit's policies, as the end of a sentence about the store.
+    #[cfg(feature = "std")]
+    Policies(String),
 }
 
 /// The times of one call, in milliseconds.
@@ -92,17 +124,7 @@ pub enum Sent {
 /// A backend executes each operation atomically and at most once. It has no deadline, retry or fallback: the driver adds
 /// those.
 pub trait Backend: Shared {
-    fn capabilities(&self) -> Capabilities;
-
-    fn transport(&self) -> Transport {
-        Transport::Shards(1)
-    }
-
-    /// Returns how many keys of one `check_many` may be in flight on the store's connections. A healthy store decides
-    /// that many in a small part of a deadline.
-    fn chunk_keys(&self) -> usize {
-        1_024
-    }
+    fn profile(&self) -> Profile;
 
     /// Returns what warnings call the store. It contains no password.
     fn describe(&self) -> String;
@@ -110,24 +132,19 @@ pub trait Backend: Shared {
     /// Starts a request.
     fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent;
 
+    /// Returns what runs the store's background tasks.
+    fn executor(&self) -> &dyn Executor {
+        &()
+    }
+
     /// Returns the same counters under the validated policies of a view, if the store supports views. It must be cheap.
     fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         None
     }
 
-    /// Returns whether the store has `Charge`, `Release` and `Block`.
-    fn has_quotas(&self) -> bool {
-        self.capabilities() != Capabilities::OnlyCounts
-    }
-
-    /// Returns whether the store has [`Query::Usage`].
-    fn has_usage(&self) -> bool {
-        self.has_quotas()
-    }
-
     /// Returns whether the server that has a key knows `Release`. An older one may not.
     fn can_release(&self, _key: KeyRef<'_>) -> bool {
-        self.has_quotas()
+        self.profile().has_quotas
     }
 
     /// Returns the store's time, if this process can read it.
@@ -135,24 +152,14 @@ pub trait Backend: Shared {
         None
     }
 
-    /// Returns `max_identities` after a saturated decision, unless that had another cause.
-    fn reached_cap(&self) -> Option<u64> {
-        self.capabilities().max_identities()
-    }
-
-    /// Returns what replies have shown about a wrong clock since the last call, for a store that cannot warn by itself.
-    fn take_wrong_clock(&self) -> Option<WrongClock> {
+    /// Returns a warning that the store has not returned yet. The driver calls it after each reply of a remote store,
+    /// and after the first one of a direct store.
+    fn take_warning(&self) -> Option<StoreWarning> {
         None
     }
 
-    /// Returns the store itself, if it is a limiter in this process.
-    #[cfg(feature = "std")]
+    /// Returns the store itself, if it is a limiter in this process. Such a store wakes its waiters itself.
     fn as_limiter(&self) -> Option<&Limiter> {
-        None
-    }
-
-    /// Returns the queue of the store, if it wakes waiters itself.
-    fn own_queue(&self) -> Option<Arc<Queue>> {
         None
     }
 
@@ -165,43 +172,11 @@ pub trait Backend: Shared {
     fn shard(&self, _key: KeyRef<'_>) -> usize {
         0
     }
-
-    /// Returns a timer for a background task. It starts when it is first polled.
-    fn sleep(&self, _ms: u64) -> Task<()> {
-        Box::pin(core::future::pending())
-    }
-
-    /// Runs a task in the background and drops it after `at_most_ms`. Only a store that returns [`Sent::Later`] needs it.
-    fn spawn(&self, _task: Task<()>, _at_most_ms: u64) {}
-
-    /// Returns whether a reply is lost once its caller has left, as in an edge worker without `waitUntil`. A slow store
-    /// then looks like a dead one, so a timeout counts as busy and does not open the circuit breaker.
-    fn loses_late_replies(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the thread that polls a request has yet to run the user's function for it. The request does not
-    /// time out before then, so a blocking caller always gets the function's result.
-    #[cfg(feature = "std")]
-    fn waits_for_caller(&self) -> bool {
-        false
-    }
-
-    /// Returns the one warning that the store may have about its limit, as the end of a sentence about the store. The
-    /// driver asks after each reply to a caller until it is ready, and may ask again later.
-    #[cfg(feature = "std")]
-    fn poll_warning(&self) -> core::task::Poll<Option<String>> {
-        core::task::Poll::Ready(None)
-    }
 }
 
 impl Backend for Limiter {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Direct { max_identities: self.max_identities() }
-    }
-
-    fn transport(&self) -> Transport {
-        Transport::Memory
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Direct { max_identities: self.max_identities() }, Transport::Memory)
     }
 
     fn describe(&self) -> String {
@@ -227,13 +202,8 @@ impl Backend for Limiter {
         Some(self.clock().now_ms())
     }
 
-    #[cfg(feature = "std")]
     fn as_limiter(&self) -> Option<&Limiter> {
         Some(self)
-    }
-
-    fn own_queue(&self) -> Option<Arc<Queue>> {
-        Some(Arc::clone(self.queue()))
     }
 }
 
@@ -245,8 +215,8 @@ pub struct Broken {
 }
 
 impl Backend for Broken {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Remote
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Remote, Transport::Shards(1))
     }
 
     fn describe(&self) -> String {

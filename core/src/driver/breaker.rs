@@ -9,7 +9,7 @@
 //! second without any reply. Even then the other keys have a probe of their own, which a few busy keys of a dead shard
 //! cannot take.
 
-use super::backend::{Backend, Sent, Times, Transport};
+use super::backend::{Backend, Profile, Sent, Times, Transport};
 use super::error::Failure;
 use super::health::{Health, Probing, no_answer};
 use super::query::Query;
@@ -40,7 +40,7 @@ pub(super) struct Breaker {
 impl Breaker {
     /// Returns the breaker of the server that has a key.
     pub(super) fn new(supervisor: &Supervisor, key: Option<KeyRef<'_>>, key_hash: Option<u64>) -> Breaker {
-        let &Supervisor { transport, ref backend, ref limit, .. } = supervisor;
+        let &Supervisor { profile: Profile { transport, .. }, ref backend, ref limit, .. } = supervisor;
         let health = match (transport, key) {
             _ if transport.has_connections() => backend.health(key),
             (Transport::Shards(2..), Some(key)) => Arc::clone(&limit.shards[backend.shard(key)]),
@@ -59,7 +59,7 @@ impl Breaker {
             // A view can be dropped with its call, so the probe uses the backend of the original limit.
             let backend = Arc::downgrade(&supervisor.original().backend);
             let task = probe(backend, key.map(OwnedKey::new), probing, clock.clone(), deadline_ms);
-            supervisor.backend.spawn(Box::pin(task), u64::MAX);
+            supervisor.backend.executor().spawn(Box::pin(task), u64::MAX);
         }
     }
 
@@ -174,7 +174,7 @@ async fn probe(backend: Weak<dyn Backend>, key: Option<OwnedKey>, probing: Probi
         let began_ms = clock.now_ms();
         let times = Times { at_ms: None, deadline_ms, send_until_ms: began_ms + deadline_ms };
         let sent = backend.send(Query::Apply(peek), times);
-        let (mut deadline, pause) = (backend.sleep(deadline_ms), backend.sleep(PROBE_PAUSE_MS));
+        let (mut deadline, pause) = (backend.executor().sleep(deadline_ms), backend.executor().sleep(PROBE_PAUSE_MS));
         drop(backend);
         if let Sent::Later(mut reply) = sent {
             poll_fn(|context| match reply.as_mut().poll(context) {

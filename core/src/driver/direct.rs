@@ -28,7 +28,7 @@ impl Supervisor {
             return reply.into();
         }
         let operation = query.operation();
-        if self.limit.deny_cache.concerns_blocks(operation) && self.transport.can_fail_directly() {
+        if self.limit.deny_cache.concerns_blocks(operation) && self.profile.transport.can_fail_directly() {
             return self.request_with_blocks(query, at_ms, has_own_time, mode);
         }
         let result = self.send_directly(query, at_ms, mode);

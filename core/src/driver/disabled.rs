@@ -1,6 +1,6 @@
 //! What stands in for a limiter that is disabled: it validates calls as usual, allows all of them and counts none.
 
-use super::backend::{Backend, Capabilities, Sent, Times, Transport};
+use super::backend::{Backend, Capabilities, Profile, Sent, Times, Transport};
 use super::limit::Limit;
 use super::query::Query;
 use super::settings::Settings;
@@ -40,12 +40,8 @@ impl Supervisor {
 }
 
 impl Backend for Disabled {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Direct { max_identities: u64::MAX }
-    }
-
-    fn transport(&self) -> Transport {
-        Transport::Memory
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Direct { max_identities: u64::MAX }, Transport::Memory)
     }
 
     fn describe(&self) -> String {

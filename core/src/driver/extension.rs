@@ -52,7 +52,7 @@ impl Supervisor {
 
     /// Returns whether the circuit breaker of a key is open, and has a background probe that will close it.
     pub(crate) fn awaits_probe(&self, key: KeyRef<'_>) -> bool {
-        let breaker = self.transport.has_connections().then(|| Breaker::new(self, Some(key), None));
+        let breaker = self.profile.transport.has_connections().then(|| Breaker::new(self, Some(key), None));
         let open = breaker.filter(|breaker| breaker.is_open(self.settings.deadline_ms, self.steady_ms()));
         open.inspect(|breaker| breaker.probe_if_open(self, Some(key))).is_some()
     }

@@ -1,7 +1,8 @@
 //! The function store: one fixed window over a user's function that increments a counter.
 
-use super::backend::{Backend, Capabilities, Sent, Task, Times};
+use super::backend::{Backend, Capabilities, Profile, Sent, Task, Times, Transport};
 use super::error::Failure;
+use super::executor::Executor;
 use super::query::Query;
 use crate::clock::Clock;
 use crate::increments::{Hit, Increments};
@@ -13,27 +14,17 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 
-/// How a language runs the user's function. The methods other than `increment` are those of [`Backend`].
-pub trait Incrementer: Clone + Shared + 'static {
+/// How a language runs the user's function.
+pub trait Incrementer: Executor + Clone + Shared + 'static {
     /// Calls the function at most once, at the latest when the task is polled, and returns the new count.
     ///
     /// If the function is still queued for a worker thread after `send_until_ms`, it is not started, and the task ends
     /// with [`Failure::Silence`].
     fn increment(&self, hit: Hit, send_until_ms: u64) -> Task<Result<u64, Failure>>;
 
-    /// Runs the task that reads a late count. Without that count, a slow function would look like a failed one.
-    fn spawn(&self, task: Task<()>, at_most_ms: u64);
-
+    /// Returns what warnings call the store.
     fn describe(&self) -> String {
         "your own store".into()
-    }
-
-    fn loses_late_replies(&self) -> bool {
-        false
-    }
-
-    fn waits_for_caller(&self) -> bool {
-        false
     }
 }
 
@@ -47,8 +38,8 @@ pub struct FunctionStore<I> {
 }
 
 impl<I: Incrementer> Backend for FunctionStore<I> {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::OnlyCounts
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::OnlyCounts, Transport::Shards(1))
     }
 
     fn describe(&self) -> String {
@@ -68,16 +59,7 @@ impl<I: Incrementer> Backend for FunctionStore<I> {
         Some(Arc::new(FunctionStore { incrementer: self.incrementer.clone(), increments, clock: self.clock.clone() }))
     }
 
-    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        self.incrementer.spawn(task, at_most_ms);
-    }
-
-    fn loses_late_replies(&self) -> bool {
-        self.incrementer.loses_late_replies()
-    }
-
-    #[cfg(feature = "std")]
-    fn waits_for_caller(&self) -> bool {
-        self.incrementer.waits_for_caller()
+    fn executor(&self) -> &dyn Executor {
+        &self.incrementer
     }
 }

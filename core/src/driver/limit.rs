@@ -16,7 +16,7 @@ use crate::key::KeyRef;
 use crate::limiter::Limiter;
 use crate::operation::{Operation, Reply};
 use crate::policy::Policy;
-use crate::queue::Queue;
+use crate::queue::{Permits, Queue};
 use crate::quota::{Limits, limits_of};
 use crate::records::Records;
 use crate::sync::{Lock, Once};
@@ -56,12 +56,12 @@ impl Limit {
         max_waiters: u32,
         clock: Clock,
     ) -> Result<Arc<Limit>, Error> {
-        let shards = if let Transport::Shards(count @ 2..) = backend.transport() { count } else { 0 };
+        let shards = if let Transport::Shards(count @ 2..) = backend.profile().transport { count } else { 0 };
         Ok(Arc::new(Limit {
             name: name.into(),
             rules: ViewRules::new(Records::new(policies)?),
             clock,
-            queue: backend.own_queue().unwrap_or_else(|| Queue::new(max_waiters)),
+            queue: backend.as_limiter().map_or_else(|| Queue::new(max_waiters), |limiter| Arc::clone(limiter.queue())),
             deny_cache: DenyCache::default(),
             late_grants: LateGrants::default(),
             health: Arc::default(),

@@ -44,12 +44,12 @@ impl Supervisor {
                 cost,
                 // A store on this machine decides all keys at one time.
                 at_ms: at_ms.or_else(|| (!self.is_remote()).then(|| self.time_ms())),
-                at_once: if self.transport.has_connections() && self.settings.lockout_ms.is_none() {
-                    self.backend.chunk_keys()
+                at_once: if self.profile.transport.has_connections() && self.settings.lockout_ms.is_none() {
+                    self.profile.chunk_keys
                 } else {
                     1
                 },
-                decided_ms: if self.transport.has_connections() { self.limit.clock.now_ms() } else { 0 },
+                decided_ms: if self.profile.transport.has_connections() { self.limit.clock.now_ms() } else { 0 },
                 is_draining: false,
                 calls: VecDeque::new(),
                 decisions: Vec::with_capacity(keys.len()),
@@ -92,7 +92,7 @@ impl Work<ManyResult> for Many {
             let decision = call.poll(waker).answer()?;
             self.decisions.push(decision);
             self.calls.pop_front();
-            if self.supervisor.transport.has_connections() && self.at_once > 1 {
+            if self.supervisor.profile.transport.has_connections() && self.at_once > 1 {
                 self.observe(&decision);
             }
             if !self.is_draining {

@@ -146,7 +146,7 @@ impl Supervisor {
             in_flight.hold.insert(self.limit.queue.hold(*key)).will_return();
         }
         // Replies can be reordered here: a denial that this check causes can arrive before the check is cancelled.
-        if locks_out && !self.transport.has_connections() {
+        if locks_out && !self.profile.transport.has_connections() {
             in_flight.expect_late_grant();
         }
         in_flight.breaker.sending(now_ms);
@@ -204,13 +204,13 @@ impl Work<Outcome> for Request {
             match result {
                 // The request was never sent. A store that reports its health shows at the deadline whether its server
                 // was to blame. For any other store, only this process was.
-                Err(Failure::Silence(_)) if supervisor.transport.has_connections() => {}
+                Err(Failure::Silence(_)) if supervisor.profile.transport.has_connections() => {}
                 Err(Failure::Silence(cause)) => return Ok(in_flight.finish(Err(Failure::Busy(cause)))),
                 result => return Ok(in_flight.finish(result)),
             }
         }
 
-        let will_end = self.sent.is_some() && supervisor.transport.has_connections();
+        let will_end = self.sent.is_some() && supervisor.profile.transport.has_connections();
         // Clearing many keys takes longer than a decision.
         match in_flight.operation {
             Operation::Clear if will_end => return Err(Step::Sleep(None)),
@@ -221,11 +221,11 @@ impl Work<Outcome> for Request {
             _ => {}
         }
         #[cfg(feature = "std")]
-        if now_ms >= self.ends_ms.min(self.began_ms + deadline_ms) && supervisor.backend.waits_for_caller() {
+        if now_ms >= self.ends_ms.min(self.began_ms + deadline_ms) && supervisor.backend.executor().waits_for_caller() {
             return Err(Step::Sleep(Some(0)));
         }
         if now_ms >= self.began_ms + deadline_ms {
-            let failure = match supervisor.backend.loses_late_replies() {
+            let failure = match supervisor.backend.executor().loses_late_replies() {
                 true => breaker.assume_slow(deadline_ms, now_ms),
                 false => breaker.timed_out(self.began_ms, deadline_ms, now_ms),
             };
@@ -252,12 +252,12 @@ impl Drop for Request {
             Some(Sent::Later(reply)) => {
                 let supervisor = Arc::clone(&in_flight.supervisor);
                 let Supervisor { backend, settings, limit, .. } = &*supervisor;
-                if !in_flight.is_settled && !backend.loses_late_replies() {
+                if !in_flight.is_settled && !backend.executor().loses_late_replies() {
                     in_flight.breaker.cancelled(settings.deadline_ms, limit.clock.now_ms());
                 }
                 in_flight.expect_late_grant();
                 let task = Box::pin(async move { in_flight.finish_late(reply.await) });
-                backend.spawn(task, LATE_MS.max(settings.deadline_ms));
+                backend.executor().spawn(task, LATE_MS.max(settings.deadline_ms));
             }
             Some(Sent::Done(result)) => in_flight.finish_late(result),
             None => {}
@@ -294,7 +294,7 @@ impl InFlight {
         let outcome = match result {
             Ok(reply) => {
                 let has_written = self.ticket.to_send(operation).has_written(&reply);
-                supervisor.queue_clock_warning();
+                supervisor.queue_store_warnings();
                 supervisor.catch_up(self.at_ms, self.mode, has_written.then_some(&self.breaker.health));
                 self.ticket.to_return(reply, now_ms)
             }

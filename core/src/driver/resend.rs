@@ -58,7 +58,7 @@ impl Supervisor {
     /// Lets a block reach the store even if this process makes no further call.
     pub(super) fn resend_in_background(self: &Arc<Self>) {
         // A task must not read a user's clock: in C that is freed with the limiter.
-        let is_possible = self.transport.has_connections() && self.settings.clock.is_none();
+        let is_possible = self.profile.transport.has_connections() && self.settings.clock.is_none();
         let mut token = is_possible.then(|| self.limit.deny_cache.claim_resender(None)).flatten();
         if token.is_none() {
             return;
@@ -66,13 +66,13 @@ impl Supervisor {
         let supervisor = Arc::clone(self);
         let task = async move {
             while token.is_some() {
-                supervisor.backend.sleep(PROBE_PAUSE_MS).await;
+                supervisor.backend.executor().sleep(PROBE_PAUSE_MS).await;
                 supervisor.limit.deny_cache.sweep(supervisor.limit.clock.now_ms());
                 (0..PER_ROUND).map_while(|_| supervisor.resend_next(0, None)).for_each(drop);
                 token = supervisor.limit.deny_cache.claim_resender(token);
             }
         };
-        self.backend.spawn(Box::pin(task), u64::MAX);
+        self.backend.executor().spawn(Box::pin(task), u64::MAX);
     }
 
     /// Resends up to `count` blocks. Each one that goes over the network is followed by the next when it has succeeded.

@@ -1,6 +1,6 @@
 //! One handle of a limit in a store.
 
-use super::backend::{Backend, Capabilities, Transport};
+use super::backend::{Backend, Capabilities, Profile, Transport};
 use super::call::Call;
 use super::error::CallError;
 use super::late_grants::Unused;
@@ -29,8 +29,7 @@ pub struct Supervisor {
     pub(super) limit: Arc<Limit>,
     pub(super) backend: Arc<dyn Backend>,
     pub(super) settings: Settings,
-    capabilities: Capabilities,
-    pub(super) transport: Transport,
+    pub profile: Profile,
     /// For a view: the handle that has its stats and is closed with it, and its own limits.
     view: Option<(Arc<Supervisor>, ViewRules)>,
     /// Decisions by [`Kind`](crate::Kind), then those without the store: busy and failed.
@@ -44,12 +43,12 @@ impl Supervisor {
     /// Creates one of the handles of a limit.
     pub fn new(limit: Arc<Limit>, backend: Arc<dyn Backend>, mut settings: Settings) -> Supervisor {
         settings.deadline_ms = settings.deadline_ms.min(LONGEST_MS);
-        let (capabilities, transport) = (backend.capabilities(), backend.transport());
+        let profile = backend.profile();
         #[cfg(feature = "std")]
         if let Some(clock) = &settings.clock {
             clock.add_sleepers(&limit.queue);
         }
-        if settings.clock.is_some() && transport == Transport::Memory {
+        if settings.clock.is_some() && profile.transport == Transport::Memory {
             // A limit without references is swept at the system's time, which would erase this clock's counters.
             core::mem::forget(Arc::clone(&limit));
         }
@@ -57,8 +56,7 @@ impl Supervisor {
             limit,
             backend,
             settings,
-            capabilities,
-            transport,
+            profile,
             view: None,
             counts: Default::default(),
             closed: AtomicU64::new(0),
@@ -113,10 +111,10 @@ impl Supervisor {
         let (own, its) = (self.original(), other.original());
         let is_same_limit = own.name() == its.name() && own.policies() == its.policies();
         // Two clients or functions of the user can have the same description, and so do all tables in memory.
-        let is_same_store = || match own.transport.can_fail_directly() {
+        let is_same_store = || match own.profile.transport.can_fail_directly() {
             true => own.backend.describe() == its.backend.describe(),
             // A disabled limit has no table, and is identified by its name.
-            false => own.backend.own_queue().is_none(),
+            false => own.backend.as_limiter().is_none(),
         };
         Arc::ptr_eq(&own.limit, &its.limit) || (is_same_limit && !own.is_remote() && is_same_store())
     }
@@ -256,7 +254,7 @@ impl Supervisor {
     }
 
     pub fn capabilities(&self) -> Capabilities {
-        self.capabilities
+        self.profile.capabilities
     }
 
     pub fn backend(&self) -> &Arc<dyn Backend> {
@@ -281,18 +279,18 @@ impl Supervisor {
     }
 
     pub(super) fn is_remote(&self) -> bool {
-        !matches!(self.capabilities, Capabilities::Direct { .. })
+        !matches!(self.profile.capabilities, Capabilities::Direct { .. })
     }
 
     /// Returns whether a request is sure to outlive its caller, so that a late grant can be rolled back.
     pub(super) fn reads_late_replies(&self) -> bool {
-        self.capabilities == Capabilities::Remote && !self.backend.loses_late_replies()
+        self.profile.capabilities == Capabilities::Remote && !self.backend.executor().loses_late_replies()
     }
 
     #[inline]
     pub(super) fn validate<K>(&self, operation: &Operation<K>, at_ms: Option<u64>) -> Result<(), CallError> {
         validate_time(at_ms)?;
-        let only_counts = self.capabilities == Capabilities::OnlyCounts;
+        let only_counts = self.profile.capabilities == Capabilities::OnlyCounts;
         let (is_missing, text) = match *operation {
             Operation::Decide { cost, take, .. } if Field::Cost.judge(cost.into())? != 1 || take => {
                 (only_counts && cost != 1, "this store counts single calls only, so cost must be 1")
@@ -306,7 +304,7 @@ impl Supervisor {
                 "this store can only count calls: check works, but not peek, remaining, refund, reset and clear",
             ),
             Operation::Release { .. } | Operation::Charge { .. } | Operation::Block { .. } => {
-                (!self.backend.has_quotas(), "charge, settle and block need one of the built-in stores")
+                (!self.profile.has_quotas, "charge, settle and block need one of the built-in stores")
             }
             Operation::Len => (self.is_remote(), "a server does not tell how many keys a limit has"),
             Operation::Sweep => return Ok(()),

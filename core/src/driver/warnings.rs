@@ -2,10 +2,12 @@
 //!
 //! Warnings go through a queue, because a background task must not call the user's function. The next call emits them.
 
+use super::backend::{Sent, StoreWarning, Times};
 use super::deny_cache::MAX_BLOCKS;
 use super::error::{CallError, Failure};
 use super::health::Health;
 use super::names::decimal;
+use super::query::Query;
 use super::supervisor::Supervisor;
 use crate::clock::throttle::Throttle;
 use crate::error::write_quoted;
@@ -34,6 +36,8 @@ pub(super) enum Topic {
     Clear,
     TooManyBlocks,
     Full,
+    #[cfg(feature = "std")]
+    Policies,
     Clamped,
     StoreBehind,
 }
@@ -64,8 +68,7 @@ impl Topic {
 /// The warnings of one limit.
 pub(super) struct Warnings {
     state: Lock<State>,
-    /// 1 while something is queued, or a recovery or the store's own warning is still to be reported. It is read without
-    /// the lock.
+    /// 1 before the first reply, while something is queued, and until a recovery is reported. It is read without the lock.
     is_pending: AtomicU64,
     saturation: Saturation,
     /// The `max_identities` that the first handle asked for: 0 before it, and `u64::MAX` after a warning.
@@ -140,10 +143,22 @@ impl Supervisor {
     #[cold]
     pub(super) fn warn_of_full_store(&self) {
         if self.limit.warnings.saturation.should_warn(self.limit.clock.now_ms())
-            && let Some(max_identities) = self.backend.reached_cap()
+            && let Some(max_identities) = self.reached_cap()
         {
             (self.settings.warn)(&self.message(&Saturation::warning("is", max_identities)));
         }
+    }
+
+    /// Returns `max_identities`, unless a file has fewer keys. It then cannot grow, and has its own warning.
+    fn reached_cap(&self) -> Option<u64> {
+        if !self.profile.transport.can_fail_directly() {
+            return self.capabilities().max_identities();
+        }
+        let at_once = Times { at_ms: None, deadline_ms: 0, send_until_ms: u64::MAX };
+        let keys = self.backend.send(Query::Apply(Operation::Len), at_once);
+        // The cap is read again, because the file may have been replaced.
+        let cap = self.backend.profile().capabilities.max_identities();
+        cap.filter(|cap| !matches!(keys, Sent::Done(Ok(keys)) if keys.count() < *cap))
     }
 
     /// Queues the warning after a saturated decision of the local fallback.
@@ -158,7 +173,7 @@ impl Supervisor {
     #[cfg(feature = "std")]
     pub fn warn_of_ignored_cap(&self) {
         let (first_cap, asked) = (&self.limit.warnings.first_cap, self.settings.max_identities);
-        let is_file = self.transport.can_fail_directly() && self.settings.creates;
+        let is_file = self.profile.transport.can_fail_directly() && self.settings.creates;
         if let Some(kept) = self.capabilities().max_identities().filter(|_| is_file)
             && let Err(first) = first_cap.compare_exchange(0, asked, Ordering::Relaxed, Ordering::Relaxed)
             && ![first, kept].contains(&asked)
@@ -168,10 +183,15 @@ impl Supervisor {
         }
     }
 
-    pub(super) fn queue_clock_warning(&self) {
-        if let Some(found) = self.backend.take_wrong_clock() {
-            let topic = if found == WrongClock::Clamped { Topic::Clamped } else { Topic::StoreBehind };
-            self.queue_text(topic, None, &|| found.warning().into());
+    pub(super) fn queue_store_warnings(&self) {
+        while let Some(warning) = self.backend.take_warning() {
+            let (topic, text) = match &warning {
+                StoreWarning::Clock(found @ WrongClock::Clamped) => (Topic::Clamped, found.warning()),
+                StoreWarning::Clock(found) => (Topic::StoreBehind, found.warning()),
+                #[cfg(feature = "std")]
+                StoreWarning::Policies(text) => (Topic::Policies, text.as_str()),
+            };
+            self.queue_text(topic, None, &|| text.into());
         }
     }
 
@@ -188,6 +208,8 @@ impl Supervisor {
         if warnings.is_pending.load(Ordering::Relaxed) == 0 {
             return;
         }
+        #[cfg(feature = "std")]
+        self.queue_store_warnings();
         let mut state = warnings.state.lock();
         let needs_write = state.needs_write;
         let recovered = state.failed.take_if(|health| {
@@ -205,17 +227,6 @@ impl Supervisor {
         self.emit_warnings();
         if recovered.is_some() {
             (self.settings.warn)(&self.message("works again"));
-        }
-        #[cfg(feature = "std")]
-        self.emit_store_warning();
-    }
-
-    #[cfg(feature = "std")]
-    #[cold]
-    fn emit_store_warning(&self) {
-        match self.backend.poll_warning() {
-            core::task::Poll::Pending => self.limit.warnings.is_pending.store(1, Ordering::Relaxed),
-            core::task::Poll::Ready(text) => text.iter().for_each(|text| (self.settings.warn)(&self.message(text))),
         }
     }
 

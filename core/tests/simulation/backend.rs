@@ -3,8 +3,8 @@
 use crate::network::{Event, Network, count_of, key_index};
 use crate::scenario::{Scenario, StoreKind};
 use ratelimit_core::driver::{
-    Backend, Capabilities, Failure, Health, Incrementer, Operation, OwnedKey, Query, Reply, Sent, Task, Times,
-    Transport,
+    Backend, Capabilities, Executor, Failure, Health, Incrementer, Operation, OwnedKey, Profile, Query, Reply, Sent,
+    Task, Times, Transport,
 };
 use ratelimit_core::{Hit, KeyRef, Policy};
 use std::future::poll_fn;
@@ -32,19 +32,18 @@ pub(crate) struct SimulatedStore {
 }
 
 impl Backend for SimulatedStore {
-    fn capabilities(&self) -> Capabilities {
-        match self.scenario.store {
+    fn profile(&self) -> Profile {
+        let capabilities = match self.scenario.store {
             StoreKind::File => Capabilities::Direct { max_identities: self.scenario.store_cap },
             _ => Capabilities::Remote,
-        }
-    }
-
-    fn transport(&self) -> Transport {
-        match self.scenario.store {
+        };
+        let transport = match self.scenario.store {
             StoreKind::Connections => Transport::Connections,
             StoreKind::Client => Transport::UnknownShards,
             _ => Transport::Shards(self.scenario.shards),
-        }
+        };
+        let has_quotas = self.scenario.has_quotas();
+        Profile { has_quotas, has_usage: has_quotas, ..Profile::new(capabilities, transport) }
     }
 
     fn describe(&self) -> String {
@@ -52,6 +51,10 @@ impl Backend for SimulatedStore {
     }
 
     fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
+        // Only the warning about a full store counts the keys, and a simulated file can always grow to its cap.
+        if let Query::Apply(Operation::Len) = query {
+            return Sent::Done(Ok(Reply::Count(self.scenario.store_cap)));
+        }
         let (mut network, path) = (self.network.lock(), [self.process, self.limit, self.view]);
         let usage_of = if let Query::Usage { policy, .. } = query { Some(policy) } else { None };
         let id = network.send(path, query.operation().map(|key| OwnedKey::new(*key)), usage_of, times.send_until_ms);
@@ -66,14 +69,6 @@ impl Backend for SimulatedStore {
         Some(Arc::new(SimulatedStore { view, ..self.clone() }))
     }
 
-    fn has_quotas(&self) -> bool {
-        self.scenario.has_quotas()
-    }
-
-    fn loses_late_replies(&self) -> bool {
-        self.scenario.loses_late_replies
-    }
-
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
         let shard = self.scenario.shard(key.and_then(key_index));
         Arc::clone(&self.network.lock().connections[self.process][shard].health)
@@ -81,6 +76,22 @@ impl Backend for SimulatedStore {
 
     fn shard(&self, key: KeyRef<'_>) -> usize {
         self.scenario.shard(key_index(key))
+    }
+
+    fn executor(&self) -> &dyn Executor {
+        self
+    }
+}
+
+impl Executor for SimulatedStore {
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        let mut network = self.network.lock();
+        let (id, call, now_ms) = (network.tasks.len(), network.actor.0, network.now_ms());
+        network.tasks.push((call, Some(task)));
+        network.schedule(now_ms, Event::RunTask(id));
+        if let Some(expires_ms) = now_ms.checked_add(at_most_ms) {
+            network.schedule(expires_ms, Event::ExpireTask(id));
+        }
     }
 
     fn sleep(&self, ms: u64) -> Task<()> {
@@ -96,14 +107,8 @@ impl Backend for SimulatedStore {
         }))
     }
 
-    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        let mut network = self.network.lock();
-        let (id, call, now_ms) = (network.tasks.len(), network.actor.0, network.now_ms());
-        network.tasks.push((call, Some(task)));
-        network.schedule(now_ms, Event::RunTask(id));
-        if let Some(expires_ms) = now_ms.checked_add(at_most_ms) {
-            network.schedule(expires_ms, Event::ExpireTask(id));
-        }
+    fn loses_late_replies(&self) -> bool {
+        self.scenario.loses_late_replies
     }
 }
 
@@ -121,7 +126,9 @@ impl Incrementer for SimulatedFunction {
             Ok(count_of(reply.await.map_err(|failure| Failure::Error(failure.cause().into()))?.decision()))
         })
     }
+}
 
+impl Executor for SimulatedFunction {
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         self.0.spawn(task, at_most_ms);
     }

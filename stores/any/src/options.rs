@@ -259,7 +259,7 @@ impl Options {
         validate(&self.name, policies, self.settings.max_identities)?;
         let locks_out = validate_lockout(self.settings.lockout_ms)?.is_some();
         let supervisor = source.open(&request)?;
-        if locks_out && !supervisor.backend().has_quotas() {
+        if locks_out && !supervisor.profile.has_quotas {
             return Err(OpenError::Unsupported("lockout_ms needs one of the built-in stores".into()));
         }
         #[cfg(not(target_os = "unknown"))]

@@ -4,7 +4,7 @@ use crate::call::{Action, ClusterCall, Limit, Operation, Reply, StoredKey};
 use crate::cluster::Cluster;
 use crate::net::Hub;
 use crate::node::CallId;
-use ratelimit_core::driver::{self, Backend, Capabilities, Health, Sent, Task, Transport};
+use ratelimit_core::driver::{self, Backend, Capabilities, Executor, Health, Profile, Sent, Transport};
 use ratelimit_core::{Decision, KeyRef, Policy};
 use ratelimit_shared::{Answer, BackendContext, Counts, StoreError, Times, built_in, now_ms};
 use std::future::ready;
@@ -80,12 +80,8 @@ impl ClusterCounts {
 }
 
 impl Backend for ClusterCounts {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Remote
-    }
-
-    fn transport(&self) -> Transport {
-        Transport::Connections
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Remote, Transport::Connections)
     }
 
     fn describe(&self) -> String {
@@ -115,12 +111,8 @@ impl Backend for ClusterCounts {
         self.cluster.joined().is_ok_and(|joined| joined.service.hub.has_quotas())
     }
 
-    fn sleep(&self, ms: u64) -> Task<()> {
-        self.context.sleep(ms)
-    }
-
-    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        self.context.spawn(task, at_most_ms);
+    fn executor(&self) -> &dyn Executor {
+        &self.context
     }
 }
 

@@ -7,8 +7,9 @@ use crate::scan::Scan;
 use crate::sql::RowKey;
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
-use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, Query, Reply, Sent, Task, Transport};
-use ratelimit_core::records::WrongClock;
+use ratelimit_core::driver::{
+    Backend, Capabilities, Executor, Health, Operation, Profile, Query, Reply, Sent, StoreWarning, Transport,
+};
 use ratelimit_core::{KeyRef, Policy, Records, WindowStep};
 use ratelimit_redis_script::key;
 use ratelimit_shared::catalog::Recorder;
@@ -18,7 +19,6 @@ use std::future::ready;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::Poll;
 use tokio::runtime::Handle;
 
 /// Each write rewrites a key's whole log. Above this many entries, that takes a large part of a check's time.
@@ -31,7 +31,7 @@ pub(crate) struct PostgresCounts {
     rules: Arc<Rules>,
     context: BackendContext,
     recorder: Option<Arc<Recorder>>,
-    has_reviewed_logs: Arc<AtomicBool>,
+    is_reviewed: Arc<AtomicBool>,
 }
 
 impl PostgresCounts {
@@ -41,7 +41,7 @@ impl PostgresCounts {
         Ok(built_in(move |context| {
             let recorder = context.recorder(&link.url.to_string(), &name, rules.records.policies());
             let (link, prefix, rules) = (Arc::clone(&link), Arc::clone(&prefix), Arc::clone(&rules));
-            PostgresCounts { link, prefix, rules, context, recorder, has_reviewed_logs: Arc::default() }
+            PostgresCounts { link, prefix, rules, context, recorder, is_reviewed: Arc::default() }
         }))
     }
 
@@ -64,6 +64,17 @@ impl PostgresCounts {
         }
     }
 
+    /// Returns the one warning about the policies, as soon as the catalog has been read.
+    fn review_policies(&self) -> Option<String> {
+        let is_due = !self.is_reviewed.load(Ordering::Relaxed) && self.recorder.as_ref().is_none_or(|it| it.has_read());
+        if !is_due || self.is_reviewed.swap(true, Ordering::Relaxed) {
+            return None;
+        }
+        let changed = self.recorder.as_ref().and_then(|recorder| recorder.take_warning());
+        let long_log = self.rules.records.policies().iter().find_map(long_log_warning);
+        changed.into_iter().chain(long_log).reduce(|changed, long_log| format!("{changed}. It also {long_log}"))
+    }
+
     /// Resets the keys in ordinary batches. A plain `DELETE` takes no advisory lock, so a batch could restore a row.
     async fn clear(self, deadline_ms: u64) -> Result<Reply, StoreError> {
         let failure = |error: io::Error| StoreError::from(classify(&error));
@@ -80,17 +91,9 @@ impl PostgresCounts {
 }
 
 impl Backend for PostgresCounts {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Remote
-    }
-
-    fn transport(&self) -> Transport {
-        Transport::Connections
-    }
-
-    /// One batch runs while the next is queued.
-    fn chunk_keys(&self) -> usize {
-        2 * crate::batch::MAX_KEYS
+    fn profile(&self) -> Profile {
+        // One batch runs while the next is queued.
+        Profile { chunk_keys: 2 * crate::batch::MAX_KEYS, ..Profile::new(Capabilities::Remote, Transport::Connections) }
     }
 
     fn describe(&self) -> String {
@@ -117,28 +120,17 @@ impl Backend for PostgresCounts {
         Some(Arc::new(PostgresCounts { rules: Arc::new(rules), ..self.clone() }))
     }
 
-    fn poll_warning(&self) -> Poll<Option<String>> {
-        self.recorder.as_ref().map_or(Poll::Ready(None), |recorder| recorder.poll_warning()).map(|changed| {
-            let is_first = !self.has_reviewed_logs.swap(true, Ordering::Relaxed);
-            let long_log = self.rules.records.policies().iter().find_map(long_log_warning).filter(|_| is_first);
-            changed.into_iter().chain(long_log).reduce(|changed, long_log| format!("{changed}. It also {long_log}"))
-        })
-    }
-
     fn health(&self, _: Option<KeyRef<'_>>) -> Arc<Health> {
         self.link.health()
     }
 
-    fn take_wrong_clock(&self) -> Option<WrongClock> {
-        self.rules.take_wrong_clock()
+    fn take_warning(&self) -> Option<StoreWarning> {
+        let policies = || self.review_policies().map(StoreWarning::Policies);
+        self.rules.take_wrong_clock().map(StoreWarning::Clock).or_else(policies)
     }
 
-    fn sleep(&self, ms: u64) -> Task<()> {
-        self.context.sleep(ms)
-    }
-
-    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        self.context.spawn(task, at_most_ms);
+    fn executor(&self) -> &dyn Executor {
+        &self.context
     }
 }
 

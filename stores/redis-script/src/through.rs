@@ -12,28 +12,21 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use ratelimit_core::driver::{Backend, Capabilities, Failure, Query, Reply, Sent, Shared, Task, Times, Transport};
-use ratelimit_core::records::WrongClock;
+use ratelimit_core::driver::{
+    Backend, Capabilities, Executor, Failure, Profile, Query, Reply, Sent, Shared, StoreWarning, Task, Times, Transport,
+};
 use ratelimit_core::{Error, KeyRef, Policy, Records};
 
 /// A user's Redis client. It owns the connections, and routes each command to the right node of a Redis Cluster.
-pub trait Client: Shared {
+pub trait Client: Executor + Shared {
     /// Sends a command, at the latest when the task is polled, and must not retry it. Returns the reply or an error
     /// message.
     ///
     /// Each command is `EVAL` or `EVALSHA` with one key, its fourth word. Each reply is ASCII, and never valid JSON.
     fn send(&self, command: Vec<String>) -> Task<Result<String, String>>;
 
-    /// Runs a task in the background for at most `at_most_ms`.
-    fn spawn(&self, task: Task<()>, at_most_ms: u64);
-
     /// Returns this process's wall clock as Unix time. It tells whether the server's clock is the wrong one.
     fn wall_clock_ms(&self) -> u64;
-
-    /// Returns whether a reply is lost once its caller has left. See [`Backend::loses_late_replies`].
-    fn loses_late_replies(&self) -> bool {
-        false
-    }
 
     /// Returns whether scripts get Upstash's flag `allow-key-locking`.
     fn allows_key_locking(&self) -> bool {
@@ -89,12 +82,8 @@ impl Through {
 }
 
 impl Backend for Through {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Remote
-    }
-
-    fn transport(&self) -> Transport {
-        Transport::UnknownShards
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Remote, Transport::UnknownShards)
     }
 
     fn describe(&self) -> String {
@@ -114,16 +103,12 @@ impl Backend for Through {
         Some(Arc::new(Through { script: Arc::new(self.script.with_policies(policies)), ..self.clone() }))
     }
 
-    fn take_wrong_clock(&self) -> Option<WrongClock> {
-        self.script.take_wrong_clock()
+    fn take_warning(&self) -> Option<StoreWarning> {
+        self.script.take_wrong_clock().map(StoreWarning::Clock)
     }
 
-    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        self.client.spawn(task, at_most_ms);
-    }
-
-    fn loses_late_replies(&self) -> bool {
-        self.client.loses_late_replies()
+    fn executor(&self) -> &dyn Executor {
+        &*self.client
     }
 }
 

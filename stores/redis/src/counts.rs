@@ -4,15 +4,15 @@ use crate::catalog;
 use crate::clear::clear;
 use crate::link::Link;
 use futures_util::{FutureExt, TryFutureExt};
-use ratelimit_core::driver::{Backend, Capabilities, Health, Operation, OwnedKey, Query, Reply, Sent, Task, Transport};
-use ratelimit_core::records::WrongClock;
+use ratelimit_core::driver::{
+    Backend, Capabilities, Executor, Health, Operation, OwnedKey, Profile, Query, Reply, Sent, StoreWarning, Transport,
+};
 use ratelimit_core::{AsKey, KeyRef, Policy, Records};
 use ratelimit_redis_script::{Plan, Script, ScriptRequest, key};
 use ratelimit_shared::catalog::Recorder;
 use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, deferred, now_ms};
 use std::future::ready;
 use std::sync::Arc;
-use std::task::Poll;
 use tokio::runtime::Handle;
 
 #[derive(Clone)]
@@ -76,12 +76,8 @@ impl RedisCounts {
 }
 
 impl Backend for RedisCounts {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Remote
-    }
-
-    fn transport(&self) -> Transport {
-        Transport::Connections
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Remote, Transport::Connections)
     }
 
     fn describe(&self) -> String {
@@ -104,23 +100,16 @@ impl Backend for RedisCounts {
         Some(Arc::new(RedisCounts { script: Arc::new(self.script.with_policies(policies)), ..self.clone() }))
     }
 
-    fn poll_warning(&self) -> Poll<Option<String>> {
-        self.recorder.as_ref().map_or(Poll::Ready(None), |recorder| recorder.poll_warning())
-    }
-
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
         self.link.health(|| key.map_or(0, |key| key::slot(&key::name(&self.script.prefix, key))))
     }
 
-    fn take_wrong_clock(&self) -> Option<WrongClock> {
-        self.script.take_wrong_clock()
+    fn take_warning(&self) -> Option<StoreWarning> {
+        let policies = || self.recorder.as_ref()?.take_warning().map(StoreWarning::Policies);
+        self.script.take_wrong_clock().map(StoreWarning::Clock).or_else(policies)
     }
 
-    fn sleep(&self, ms: u64) -> Task<()> {
-        self.context.sleep(ms)
-    }
-
-    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        self.context.spawn(task, at_most_ms);
+    fn executor(&self) -> &dyn Executor {
+        &self.context
     }
 }

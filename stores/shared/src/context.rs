@@ -3,7 +3,7 @@
 use crate::catalog::Recorder;
 use crate::store::Answer;
 use ratelimit_core::Policy;
-use ratelimit_core::driver::{Failure, Reply, Sent, Task};
+use ratelimit_core::driver::{Executor, Failure, Reply, Sent, Task};
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 /// Returns the runtime of a limiter. With `None` each call uses that of its caller.
 pub(crate) type GetRuntime = Option<fn() -> io::Result<Handle>>;
 
-/// What a limiter passes to its backend. The backend forwards the methods of `Backend` that have the same names.
+/// What a limiter passes to its backend. It is also the backend's executor.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct BackendContext {
@@ -69,13 +69,14 @@ impl BackendContext {
             Pin::new(&mut reply).poll(context).map_err(|error| error.0)
         })))
     }
+}
 
-    #[must_use]
-    pub fn sleep(&self, ms: u64) -> Task<()> {
+impl Executor for BackendContext {
+    fn sleep(&self, ms: u64) -> Task<()> {
         Box::pin(async move { sleep(Duration::from_millis(ms)).await })
     }
 
-    pub fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         if let Some(runtime) = self.runtime.map_or_else(|| Handle::try_current().ok(), |runtime| runtime().ok()) {
             runtime.spawn(async move { timeout(Duration::from_millis(at_most_ms), task).await });
         }

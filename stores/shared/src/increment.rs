@@ -8,7 +8,7 @@ use crate::error::OpenError;
 use crate::store::{Answer, Counts, Store, StoreError};
 use futures_util::TryFutureExt;
 use ratelimit_core::driver::{
-    Backend, DEFAULT_DEADLINE_MS, Failure, FunctionStore, Incrementer, Operation, Query, Reply, Task, Times,
+    Backend, DEFAULT_DEADLINE_MS, Executor, Failure, FunctionStore, Incrementer, Operation, Query, Reply, Task, Times,
 };
 use ratelimit_core::{Clock, Decision, Hit, Increments, KeyRef, Policy};
 use std::fmt;
@@ -103,12 +103,14 @@ impl Incrementer for OnRuntime {
         count.unwrap_or_else(|failure| Box::pin(std::future::ready(Err(failure))))
     }
 
-    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        self.context.spawn(task, at_most_ms);
-    }
-
     fn describe(&self) -> String {
         self.context.describe()
+    }
+}
+
+impl Executor for OnRuntime {
+    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
+        self.context.spawn(task, at_most_ms);
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::context::{BackendContext, GetRuntime};
 use crate::error::OpenError;
 use crate::store::{Counts, Store};
-use ratelimit_core::driver::{Backend, Capabilities, Health, Query, Sent, Task, Times, Transport};
+use ratelimit_core::driver::{Backend, Capabilities, Executor, Health, Profile, Query, Sent, Times, Transport};
 use ratelimit_core::{KeyRef, Policy};
 use std::sync::Arc;
 
@@ -56,12 +56,10 @@ impl Remote {
 }
 
 impl Backend for Remote {
-    fn capabilities(&self) -> Capabilities {
-        if self.counts.only_counts() { Capabilities::OnlyCounts } else { Capabilities::Remote }
-    }
-
-    fn transport(&self) -> Transport {
-        if self.counts.health(None).is_some() { Transport::Connections } else { Transport::Shards(1) }
+    fn profile(&self) -> Profile {
+        let capabilities = if self.counts.only_counts() { Capabilities::OnlyCounts } else { Capabilities::Remote };
+        let transport = if self.counts.health(None).is_some() { Transport::Connections } else { Transport::Shards(1) };
+        Profile { has_quotas: self.counts.has_quotas(), has_usage: false, ..Profile::new(capabilities, transport) }
     }
 
     fn describe(&self) -> String {
@@ -76,14 +74,6 @@ impl Backend for Remote {
         Some(Arc::new(Remote { counts: self.counts.with_policies(policies)?, ..self.clone() }))
     }
 
-    fn has_quotas(&self) -> bool {
-        self.counts.has_quotas()
-    }
-
-    fn has_usage(&self) -> bool {
-        false
-    }
-
     fn can_release(&self, key: KeyRef<'_>) -> bool {
         self.counts.can_release(key)
     }
@@ -92,11 +82,7 @@ impl Backend for Remote {
         self.counts.health(key).unwrap_or_default()
     }
 
-    fn sleep(&self, ms: u64) -> Task<()> {
-        self.context.sleep(ms)
-    }
-
-    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        self.context.spawn(task, at_most_ms);
+    fn executor(&self) -> &dyn Executor {
+        &self.context
     }
 }

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use core::pin::Pin;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use core::task::{Context, Poll, Waker};
-use ratelimit_core::driver::Task;
+use ratelimit_core::driver::{Executor, Task};
 use ratelimit_redis_script::Client;
 
 type SendResult = Result<String, String>;
@@ -88,6 +88,16 @@ impl Client for Channel {
         Box::pin(Request(number, self.exchange.clone()))
     }
 
+    fn wall_clock_ms(&self) -> u64 {
+        clock::wall_clock_ms()
+    }
+
+    fn allows_key_locking(&self) -> bool {
+        self.allows_key_locking
+    }
+}
+
+impl Executor for Channel {
     /// Expired tasks are dropped when a new one is spawned, so they need no timer.
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         let Some(exchange) = self.exchange.upgrade() else { return };
@@ -98,16 +108,8 @@ impl Client for Channel {
         exchange.woken.lock().push_back(number);
     }
 
-    fn wall_clock_ms(&self) -> u64 {
-        clock::wall_clock_ms()
-    }
-
     fn loses_late_replies(&self) -> bool {
         self.exchange.upgrade().is_some_and(|exchange| exchange.loses_late_replies.load(Relaxed))
-    }
-
-    fn allows_key_locking(&self) -> bool {
-        self.allows_key_locking
     }
 }
 

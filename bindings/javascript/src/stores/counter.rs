@@ -23,15 +23,7 @@ impl Incrementer for Channel {
         Box::pin(async move { Ok(reply.await.map_err(Failure::Error)?.parse().unwrap_or(u64::MAX)) })
     }
 
-    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        Client::spawn(self, task, at_most_ms);
-    }
-
     fn describe(&self) -> String {
         "a function".into()
-    }
-
-    fn loses_late_replies(&self) -> bool {
-        Client::loses_late_replies(self)
     }
 }

@@ -13,7 +13,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use ratelimit_core::driver::{
-    self, Backend, Capabilities, Operation, Query, Reply, Sent, Task, Times, Transport, stack_text,
+    self, Backend, Capabilities, Executor, Operation, Profile, Query, Reply, Sent, Times, Transport, stack_text,
 };
 use ratelimit_core::{Decision, Field, KeyRef, Policy, RecordError, Records};
 use ratelimit_redis_script::Client;
@@ -72,12 +72,8 @@ impl RemoteRecords {
 }
 
 impl Backend for RemoteRecords {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Remote
-    }
-
-    fn transport(&self) -> Transport {
-        Transport::Shards(SHARDS)
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Remote, Transport::Shards(SHARDS))
     }
 
     fn shard(&self, key: KeyRef<'_>) -> usize {
@@ -111,12 +107,8 @@ impl Backend for RemoteRecords {
         Some(Arc::new(RemoteRecords { view: stack_text(policies), ..self.clone() }))
     }
 
-    fn spawn(&self, task: Task<()>, at_most_ms: u64) {
-        self.channel.spawn(task, at_most_ms);
-    }
-
-    fn loses_late_replies(&self) -> bool {
-        self.channel.loses_late_replies()
+    fn executor(&self) -> &dyn Executor {
+        &self.channel
     }
 }
 

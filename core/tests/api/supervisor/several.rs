@@ -2,8 +2,8 @@
 
 use super::world::{World, done, sleeps};
 use ratelimit_core::driver::{
-    All, Backend, Call, CallError, Capabilities, Member, OnFailure, Operation, Query, Sent, Settings, Step, Supervisor,
-    Times, apply_in_memory,
+    All, Backend, Call, CallError, Capabilities, Member, OnFailure, Operation, Profile, Query, Sent, Settings, Step,
+    Supervisor, Times, Transport, apply_in_memory,
 };
 use ratelimit_core::{AsKey, Config, Decisions, KeyRef, Limiter, Policy};
 use std::sync::Arc;
@@ -37,8 +37,8 @@ fn check_both_and_answer(memory: &Arc<Limiter>, world: &World) -> AllCall {
 struct Direct(Limiter);
 
 impl Backend for Direct {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Direct { max_identities: 10 }
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Direct { max_identities: 10 }, Transport::Shards(1))
     }
 
     fn describe(&self) -> String {

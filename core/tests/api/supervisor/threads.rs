@@ -1,8 +1,8 @@
 //! Calls of many threads over the same keys. The simulation has only one thread.
 
 use ratelimit_core::driver::{
-    All, Backend, Call, Capabilities, Member, OwnedKey, Query, Sent, Settings, Step, Supervisor, Task, Times,
-    apply_in_memory,
+    All, Backend, Call, Capabilities, Executor, Member, OwnedKey, Profile, Query, Sent, Settings, Step, Supervisor,
+    Task, Times, Transport, apply_in_memory,
 };
 use ratelimit_core::{AsKey, KeyRef, Limiter};
 use std::future::poll_fn;
@@ -26,8 +26,8 @@ struct Delayed {
 }
 
 impl Backend for Delayed {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Remote
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Remote, Transport::Shards(1))
     }
 
     fn describe(&self) -> String {
@@ -51,6 +51,12 @@ impl Backend for Delayed {
         })))
     }
 
+    fn executor(&self) -> &dyn Executor {
+        self
+    }
+}
+
+impl Executor for Delayed {
     fn spawn(&self, task: Task<()>, _: u64) {
         thread::spawn(|| Call::of_task(task).wait());
     }

@@ -1,6 +1,8 @@
 //! `usage` of a store that doubts its own counters.
 
-use ratelimit_core::driver::{Backend, CallError, Capabilities, Query, Reply, Sent, Settings, Supervisor, Times};
+use ratelimit_core::driver::{
+    Backend, CallError, Capabilities, Profile, Query, Reply, Sent, Settings, Supervisor, Times, Transport,
+};
 use ratelimit_core::{AsKey, Decision, KeyRef, Policy};
 use std::sync::Arc;
 
@@ -8,8 +10,8 @@ use std::sync::Arc;
 struct Degraded;
 
 impl Backend for Degraded {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Remote
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Remote, Transport::Shards(1))
     }
 
     fn describe(&self) -> String {

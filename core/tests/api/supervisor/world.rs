@@ -1,8 +1,8 @@
 //! A handle over a store that answers when it is told to.
 
 use ratelimit_core::driver::{
-    Backend, Call, CallError, Capabilities, Failure, Health, Limit, Member, OnFailure, Operation, OwnedKey, Query,
-    Reply, Sent, Settings, Step, Supervisor, Task, Times, Transport,
+    Backend, Call, CallError, Capabilities, Executor, Failure, Health, Limit, Member, OnFailure, Operation, OwnedKey,
+    Profile, Query, Reply, Sent, Settings, Step, Supervisor, Task, Times, Transport,
 };
 use ratelimit_core::{AsKey, Config, Decision, KeyRef, Limiter, ManualClock, Policy};
 use std::future::poll_fn;
@@ -23,12 +23,8 @@ pub(crate) struct Server {
 }
 
 impl Backend for Server {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Remote
-    }
-
-    fn transport(&self) -> Transport {
-        self.transport
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Remote, self.transport)
     }
 
     fn shard(&self, key: KeyRef<'_>) -> usize {
@@ -54,6 +50,16 @@ impl Backend for Server {
         Arc::clone(&self.health)
     }
 
+    fn executor(&self) -> &dyn Executor {
+        self
+    }
+}
+
+impl Executor for Server {
+    fn spawn(&self, task: Task<()>, _: u64) {
+        self.tasks.lock().unwrap().push(task);
+    }
+
     /// The tests poll every task after each reply, so it needs no waker.
     fn sleep(&self, ms: u64) -> Task<()> {
         let (clock, mut until_ms) = (self.counts.clock().clone(), None);
@@ -61,10 +67,6 @@ impl Backend for Server {
             true => Poll::Ready(()),
             false => Poll::Pending,
         }))
-    }
-
-    fn spawn(&self, task: Task<()>, _: u64) {
-        self.tasks.lock().unwrap().push(task);
     }
 }
 

@@ -1,8 +1,8 @@
 //! A store behind a network with delays and partitions, and tasks that only run when they have asked to.
 
 use ratelimit_core::driver::{
-    Backend, Call, Capabilities, Failure, Health, Operation, OwnedKey, Query, Sent, Step, Task, Times, Transport,
-    apply_in_memory,
+    Backend, Call, Capabilities, Executor, Failure, Health, Operation, OwnedKey, Profile, Query, Sent, Step, Task,
+    Times, Transport, apply_in_memory,
 };
 use ratelimit_core::{AsKey, KeyRef, Limiter, Policy};
 use std::future::{pending, poll_fn};
@@ -39,8 +39,10 @@ pub(super) struct Link {
 pub(super) struct Remote(pub(super) Arc<Limiter>, pub(super) Arc<Mutex<Link>>);
 
 impl Backend for Remote {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Remote
+    fn profile(&self) -> Profile {
+        let transport =
+            if self.1.lock().unwrap().health.is_some() { Transport::Connections } else { Transport::Shards(1) };
+        Profile::new(Capabilities::Remote, transport)
     }
 
     fn describe(&self) -> String {
@@ -51,21 +53,8 @@ impl Backend for Remote {
         Some(Arc::new(Remote(Arc::new(Limiter::with_policies(&self.0, policies).unwrap()), Arc::clone(&self.1))))
     }
 
-    fn transport(&self) -> Transport {
-        if self.1.lock().unwrap().health.is_some() { Transport::Connections } else { Transport::Shards(1) }
-    }
-
     fn health(&self, _: Option<KeyRef<'_>>) -> Arc<Health> {
         self.1.lock().unwrap().health.clone().unwrap_or_default()
-    }
-
-    fn sleep(&self, ms: u64) -> Task<()> {
-        self.1.lock().unwrap().sleeps_ms.push(ms);
-        Box::pin(pending())
-    }
-
-    fn spawn(&self, task: Task<()>, _: u64) {
-        self.1.lock().unwrap().spawned.push(task);
     }
 
     fn send(&self, query: Query<KeyRef<'_>>, _: Times) -> Sent {
@@ -92,6 +81,21 @@ impl Backend for Remote {
             slot.1.clone_from(context.waker());
             slot.0.take().map_or(Poll::Pending, Poll::Ready)
         })))
+    }
+
+    fn executor(&self) -> &dyn Executor {
+        self
+    }
+}
+
+impl Executor for Remote {
+    fn spawn(&self, task: Task<()>, _: u64) {
+        self.1.lock().unwrap().spawned.push(task);
+    }
+
+    fn sleep(&self, ms: u64) -> Task<()> {
+        self.1.lock().unwrap().sleeps_ms.push(ms);
+        Box::pin(pending())
     }
 }
 

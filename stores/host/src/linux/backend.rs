@@ -1,13 +1,12 @@
 //! The file store as a `Backend` for core's driver.
 
 use super::current::CurrentFile;
-use ratelimit_core::driver::{Backend, Capabilities, Operation, Query, Reply, Sent, Settings, Times};
+use ratelimit_core::driver::{Backend, Capabilities, Profile, Query, Sent, Settings, StoreWarning, Times, Transport};
 use ratelimit_core::{KeyRef, Policy, Records};
 use ratelimit_shared::OpenError;
 use ratelimit_shared::catalog::Recorder;
 use std::path::Path;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 struct FileBackend {
@@ -43,8 +42,9 @@ impl FileBackend {
 }
 
 impl Backend for FileBackend {
-    fn capabilities(&self) -> Capabilities {
-        Capabilities::Direct { max_identities: self.file.store().max_identities().into() }
+    fn profile(&self) -> Profile {
+        let capabilities = Capabilities::Direct { max_identities: self.file.store().max_identities().into() };
+        Profile::new(capabilities, Transport::Shards(1))
     }
 
     fn describe(&self) -> String {
@@ -66,15 +66,8 @@ impl Backend for FileBackend {
         Some(Arc::new(FileBackend { file, view, address, recorder }))
     }
 
-    fn poll_warning(&self) -> Poll<Option<String>> {
-        self.recorder.as_ref().map_or(Poll::Ready(None), |recorder| recorder.poll_warning())
-    }
-
-    /// A file that cannot grow denies calls too, and has its own warning.
-    fn reached_cap(&self) -> Option<u64> {
-        let store = self.file.store();
-        let keys = store.apply(self.records(), Operation::Len, None, Duration::ZERO).map_or(u64::MAX, Reply::count);
-        Some(store.max_identities().into()).filter(|cap| keys >= *cap)
+    fn take_warning(&self) -> Option<StoreWarning> {
+        self.recorder.as_ref()?.take_warning().map(StoreWarning::Policies)
     }
 
     fn time_ms(&self) -> Option<u64> {

@@ -1,7 +1,7 @@
 //! A client as users have one: it carries only text, and follows a cluster's redirections.
 
 use crate::policies;
-use ratelimit_core::driver::{Backend, Failure, Operation, Query, Reply, Sent, Task, Times};
+use ratelimit_core::driver::{Backend, Executor, Failure, Operation, Query, Reply, Sent, Task, Times};
 use ratelimit_core::{Decision, KeyRef};
 use ratelimit_redis_script::{Client, through};
 use ratelimit_testkit::redis::Server;
@@ -81,7 +81,9 @@ impl Client for TextClient {
     fn wall_clock_ms(&self) -> u64 {
         ratelimit_shared::wall_clock_ms()
     }
+}
 
+impl Executor for TextClient {
     fn spawn(&self, task: Task<()>, _: u64) {
         tokio::spawn(task);
     }

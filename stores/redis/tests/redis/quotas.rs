@@ -97,6 +97,7 @@ fn a_store_that_delegates_open_keeps_all_features_and_its_description() {
     let store = Prefixed(Redis::new(&server.url()).unwrap());
     let backend = Remote::open(&store, "plans", &policies("5/day"), None).unwrap();
     let view = backend.with_policies(&policies("9/day")).unwrap();
-    assert!(view.has_quotas() && view.can_release("ada".as_key()) && view.transport() == Transport::Connections);
+    let profile = view.profile();
+    assert!(profile.has_quotas && view.can_release("ada".as_key()) && profile.transport == Transport::Connections);
     assert_eq!(view.describe(), "your own store");
 }

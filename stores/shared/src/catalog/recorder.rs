@@ -13,7 +13,6 @@ use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
-use std::task::Poll;
 
 /// How often a limit in use is written. Nothing tells a process that its entry was flushed or evicted.
 const REWRITE_MS: u64 = 60_000;
@@ -175,10 +174,16 @@ impl Recorder {
         }
     }
 
-    /// Implements `Backend::poll_warning`. A call asks for it, so a program has opened its other limits by then.
-    pub fn poll_warning(&self) -> Poll<Option<String>> {
-        let Some(found) = &*self.0.found.load() else { return Poll::Pending };
-        Poll::Ready(if self.0.is_reviewed.swap(true, SeqCst) { None } else { self.review(found) })
+    /// Returns whether the store has reported what it [`found`](Self::found).
+    #[must_use]
+    pub fn has_read(&self) -> bool {
+        self.0.found.load().is_some()
+    }
+
+    /// Returns the warning about changed policies, once. A call takes it, so a program has opened its other limits by then.
+    pub fn take_warning(&self) -> Option<String> {
+        let found = if self.0.is_reviewed.load(SeqCst) { None } else { self.0.found.load_full() }?;
+        if self.0.is_reviewed.swap(true, SeqCst) { None } else { self.review(&found) }
     }
 
     fn review(&self, Found { entries, store_now_ms }: &Found) -> Option<String> {

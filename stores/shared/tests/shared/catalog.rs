@@ -5,7 +5,6 @@ use proptest::prelude::*;
 use ratelimit_core::Policy;
 use ratelimit_core::driver::stack_text;
 use ratelimit_shared::catalog::{Catalog, Entry, Recorder, expect_several_policies, header, updated};
-use std::task::Poll;
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
@@ -30,8 +29,7 @@ fn write(old: &str, limit: &str, now_ms: u64) -> String {
 fn warning(recorder: &Recorder, entries: &[(&str, u64)]) -> Option<String> {
     let entry = |(limit, age_ms): &(&str, u64)| Entry { policies: policies(limit), last_used_ms: NOW_MS - age_ms };
     recorder.found(entries.iter().map(entry).collect(), NOW_MS);
-    let Poll::Ready(warning) = recorder.poll_warning() else { panic!("the catalog was read") };
-    warning
+    recorder.take_warning()
 }
 
 fn open(name: &str, limit: &str) -> Recorder {
@@ -89,14 +87,14 @@ fn a_limit_is_written_each_minute_even_if_it_is_opened_for_each_call() {
 #[test]
 fn the_warning_has_the_repair_and_comes_once_for_a_name() {
     let recorder = open("once", NEW);
-    assert_eq!(recorder.poll_warning(), Poll::Pending);
+    assert_eq!((recorder.has_read(), recorder.take_warning()), (false, None));
     let expected = format!(
         "was used with \"{OLD}\" within the last day. Those counters and blocks do not apply to \"{NEW}\". \
          The store does not record which string is older. If this process has the newer one, keep them: \
          write shared(\"{OLD}\", ...).with_limits(\"{NEW}\")"
     );
     assert_eq!(warning(&recorder, &[(OLD, DAY_MS)]), Some(expected));
-    assert_eq!(recorder.poll_warning(), Poll::Ready(None));
+    assert_eq!((recorder.has_read(), recorder.take_warning()), (true, None));
     drop(recorder);
     assert_eq!(warning(&open("once", NEW), &[(OLD, 0)]), None);
     assert_eq!(warning(&open("once", "5/day"), &[(OLD, 0)]), None);
