@@ -8,7 +8,7 @@ use ratelimit_core::driver::{Backend, Limit, Settings, Shared, Supervisor, warn_
 use ratelimit_core::{Config, Limiter, Policy};
 #[cfg(not(target_os = "unknown"))]
 use {
-    ratelimit_shared::{Remote, Store, runtime},
+    ratelimit_shared::{BackendContext, Store, runtime},
     std::path::{Path, PathBuf},
 };
 
@@ -103,7 +103,7 @@ impl OpenRequest<'_> {
     }
 
     pub(crate) fn open_remote_store(&self, store: &dyn Store) -> Result<Arc<dyn Backend>, OpenError> {
-        Remote::open_recorded(store, self.name, self.policies, Some(runtime), self.settings.creates)
+        store.open_backend(self.name, self.policies, BackendContext::new(store, Some(runtime), self.settings.creates))
     }
 }
 

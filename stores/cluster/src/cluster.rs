@@ -1,6 +1,5 @@
 //! Cluster membership as a store for limiters.
 
-use crate::call::Limit;
 use crate::config::ClusterConfig;
 use crate::counts::ClusterCounts;
 use crate::joined::Joined;
@@ -8,7 +7,9 @@ use crate::net::lock;
 use crate::status::ClusterStatus;
 use ratelimit_core::Policy;
 use ratelimit_core::driver::Health;
-use ratelimit_shared::{Counts, OpenError, PerProcess, Store, StoreError, block_on, spawn_thread};
+use ratelimit_shared::{
+    BackendContext, Counts, OpenError, OpenedBackend, PerProcess, Store, StoreError, block_on, built_in, spawn_thread,
+};
 use std::any::Any;
 use std::error::Error;
 use std::fmt;
@@ -146,9 +147,11 @@ impl Cluster {
 
 impl Store for Cluster {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        let limit = Limit::new(name, policies);
-        limit.records()?;
-        Ok(ClusterCounts::open(self.clone(), limit, policies.into()))
+        built_in(self.clone(), name, policies)
+    }
+
+    fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
+        ClusterCounts::open(self.clone(), name, policies, context)
     }
 
     fn describe(&self) -> String {

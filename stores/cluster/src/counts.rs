@@ -6,7 +6,7 @@ use crate::net::Hub;
 use crate::node::CallId;
 use ratelimit_core::driver::{self, Backend, Capabilities, Executor, Health, Profile, Sent, Transport};
 use ratelimit_core::{Decision, KeyRef, Policy};
-use ratelimit_shared::{Answer, BackendContext, Counts, StoreError, Times, built_in, now_ms};
+use ratelimit_shared::{Answer, BackendContext, OpenedBackend, StoreError, Times, now_ms};
 use std::future::ready;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -28,14 +28,10 @@ pub(crate) struct ClusterCounts {
 }
 
 impl ClusterCounts {
-    pub(crate) fn open(cluster: Cluster, limit: Limit, original: Arc<[Policy]>) -> Arc<dyn Counts> {
-        built_in(move |context| ClusterCounts {
-            cluster: cluster.clone(),
-            limit: limit.clone(),
-            original: original.clone(),
-            limits: Vec::new(),
-            context,
-        })
+    pub(crate) fn open(cluster: Cluster, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
+        let limit = Limit::new(name, policies);
+        limit.records()?;
+        Ok(Arc::new(ClusterCounts { cluster, limit, original: policies.into(), limits: Vec::new(), context }))
     }
 
     fn start(&self, operation: driver::Operation<KeyRef<'_>>, mut times: Times) -> Answer<driver::Reply> {

@@ -14,7 +14,7 @@ use ratelimit_core::{KeyRef, Policy, Records, WindowStep};
 use ratelimit_redis_script::key;
 use ratelimit_shared::catalog::Recorder;
 use ratelimit_shared::net::{lifetime_ms, reply_channel, send_until_ms};
-use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, deferred, now_ms};
+use ratelimit_shared::{Answer, BackendContext, OpenedBackend, StoreError, Times, deferred, now_ms};
 use std::future::ready;
 use std::io;
 use std::sync::Arc;
@@ -35,14 +35,11 @@ pub(crate) struct PostgresCounts {
 }
 
 impl PostgresCounts {
-    pub(crate) fn open(link: Arc<Link>, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
+    pub(crate) fn open(link: Arc<Link>, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
         let rules = Arc::new(Rules { records: Records::new(policies)?, wrong_clock: Arc::default() });
-        let (prefix, name) = (Arc::<str>::from(key::prefix(name, policies)), name.to_owned());
-        Ok(built_in(move |context| {
-            let recorder = context.recorder(&link.url.to_string(), &name, rules.records.policies());
-            let (link, prefix, rules) = (Arc::clone(&link), Arc::clone(&prefix), Arc::clone(&rules));
-            PostgresCounts { link, prefix, rules, context, recorder, is_reviewed: Arc::default() }
-        }))
+        let prefix = key::prefix(name, policies).into();
+        let recorder = context.recorder(&link.url.to_string(), name, policies);
+        Ok(Arc::new(PostgresCounts { link, prefix, rules, context, recorder, is_reviewed: Arc::default() }))
     }
 
     fn start(&self, query: Query<()>, key: Option<RowKey>, times: Times) -> Answer<Reply> {

@@ -31,7 +31,7 @@ mod worker;
 use counts::PostgresCounts;
 use link::Link;
 use ratelimit_core::Policy;
-use ratelimit_shared::{Counts, OpenError, Store};
+use ratelimit_shared::{BackendContext, Counts, OpenError, OpenedBackend, Store, built_in};
 use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
@@ -77,7 +77,11 @@ impl Postgres {
 
 impl Store for Postgres {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        PostgresCounts::open(Arc::clone(&self.link), name, policies)
+        built_in(self.clone(), name, policies)
+    }
+
+    fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
+        PostgresCounts::open(Arc::clone(&self.link), name, policies, context)
     }
 
     fn describe(&self) -> String {

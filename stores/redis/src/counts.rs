@@ -10,7 +10,7 @@ use ratelimit_core::driver::{
 use ratelimit_core::{AsKey, KeyRef, Policy, Records};
 use ratelimit_redis_script::{Plan, Script, ScriptRequest, key};
 use ratelimit_shared::catalog::Recorder;
-use ratelimit_shared::{Answer, BackendContext, Counts, OpenError, StoreError, Times, built_in, deferred, now_ms};
+use ratelimit_shared::{Answer, BackendContext, OpenedBackend, StoreError, Times, deferred, now_ms};
 use std::future::ready;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -30,15 +30,13 @@ impl RedisCounts {
         name: &str,
         policies: &[Policy],
         hash_tag: &str,
-    ) -> Result<Arc<dyn Counts>, OpenError> {
+        context: BackendContext,
+    ) -> OpenedBackend {
         Records::new(policies)?;
         let mut script = Script::binary(name, policies);
         script.prefix = format!("{}{hash_tag}", script.prefix).into();
-        let (script, name, policies) = (Arc::new(script), name.to_owned(), policies.to_vec());
-        Ok(built_in(move |context| {
-            let recorder = context.recorder(&link.address.to_string(), &name, &policies);
-            RedisCounts { link: link.clone(), script: script.clone(), context, recorder }
-        }))
+        let recorder = context.recorder(&link.address.to_string(), name, policies);
+        Ok(Arc::new(RedisCounts { link, script: Arc::new(script), context, recorder }))
     }
 
     fn start(&self, query: Query<KeyRef<'_>>, times: Times) -> Answer<Reply> {

@@ -12,7 +12,7 @@ use crate::lookup::look_up;
 use futures_util::future::{join, join_all};
 use ratelimit_core::{Policy, Window};
 use ratelimit_redis_script::key::tag_of;
-use ratelimit_shared::{Counts, OpenError, Store, wall_clock_ms};
+use ratelimit_shared::{BackendContext, Counts, OpenError, OpenedBackend, Store, built_in, wall_clock_ms};
 use redis::cmd;
 use session::{Session, within_timeout};
 use std::collections::BTreeMap;
@@ -116,7 +116,11 @@ pub struct SlotStore {
 
 impl Store for SlotStore {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        RedisCounts::open(self.redis.link.clone(), name, policies, &hash_tag(self.slot))
+        built_in(self.clone(), name, policies)
+    }
+
+    fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
+        RedisCounts::open(self.redis.link.clone(), name, policies, &hash_tag(self.slot), context)
     }
 
     fn describe(&self) -> String {

@@ -31,7 +31,7 @@ use address::Address;
 use counts::RedisCounts;
 use link::Link;
 use ratelimit_core::Policy;
-use ratelimit_shared::{Counts, OpenError, Store};
+use ratelimit_shared::{BackendContext, Counts, OpenError, OpenedBackend, Store, built_in};
 use std::fmt;
 use std::sync::Arc;
 
@@ -68,7 +68,11 @@ impl Redis {
 
 impl Store for Redis {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        RedisCounts::open(self.link.clone(), name, policies, "")
+        built_in(self.clone(), name, policies)
+    }
+
+    fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
+        RedisCounts::open(self.link.clone(), name, policies, "", context)
     }
 
     fn describe(&self) -> String {

@@ -1,9 +1,12 @@
 //! [`Counts`] for a store that has one function for all operations. A limiter on a built-in store bypasses this.
 
 use crate::context::BackendContext;
-use crate::store::{Answer, Counts, StoreError};
+use crate::error::OpenError;
+use crate::store::{Answer, Counts, Store, StoreError};
 use futures_util::TryFutureExt;
-use ratelimit_core::driver::{Backend, DEFAULT_DEADLINE_MS, Health, Operation, Query, Reply, Sent, Times};
+use ratelimit_core::driver::{
+    Backend, Capabilities, DEFAULT_DEADLINE_MS, Health, Operation, Query, Reply, Sent, Times,
+};
 use ratelimit_core::{Decision, KeyRef, Policy};
 use std::fmt;
 use std::sync::Arc;
@@ -14,9 +17,14 @@ use std::sync::Arc;
 /// reply is polled.
 #[doc(hidden)]
 pub trait Apply: fmt::Debug + Send + Sync {
-    /// Returns the backend of a built-in store, which the limiter then calls directly.
+    /// Returns the backend of a built-in store, so that a user's `Store` that delegates `open` keeps all its features.
     fn backend(&self, _context: &BackendContext) -> Option<Arc<dyn Backend>> {
         None
+    }
+
+    /// See [`Counts::only_counts`].
+    fn is_increment_only(&self) -> bool {
+        false
     }
 
     /// Starts an operation. It is called from any thread, in the context of a tokio runtime.
@@ -62,19 +70,12 @@ impl<A: Apply> Applied<A> {
         at_ms: Option<u64>,
         read: fn(Reply) -> T,
     ) -> Answer<T> {
-        Box::pin(
-            self.0
-                .apply(operation, Times { at_ms, deadline_ms: DEFAULT_DEADLINE_MS, send_until_ms: u64::MAX })
-                .map_ok(read),
-        )
+        let times = Times { at_ms, deadline_ms: DEFAULT_DEADLINE_MS, send_until_ms: u64::MAX };
+        Box::pin(self.0.apply(operation, times).map_ok(read))
     }
 }
 
 impl<A: Apply> Counts for Applied<A> {
-    fn backend(&self, context: &BackendContext) -> Option<Arc<dyn Backend>> {
-        self.0.backend(context)
-    }
-
     fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Answer<Decision> {
         self.query(Operation::Decide { key, cost, take }, now_ms, Reply::decision)
     }
@@ -95,67 +96,52 @@ impl<A: Apply> Counts for Applied<A> {
         self.0.apply(operation, times)
     }
 
-    fn health(&self, key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
-        Some(self.0.health(key))
+    fn only_counts(&self) -> bool {
+        self.0.is_increment_only()
     }
 
-    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Counts>> {
-        Some(Arc::new(Applied(self.0.with_policies(policies)?)))
-    }
-
-    fn has_quotas(&self) -> bool {
-        true
-    }
-
-    fn can_release(&self, key: KeyRef<'_>) -> bool {
-        self.0.can_release(key)
+    fn as_apply(&self) -> Option<&dyn Apply> {
+        Some(&self.0)
     }
 }
 
-/// Returns what `Store::open` returns for a built-in store. `create` is called again with the context of each limiter.
+/// Implements the released `Store::open` for a store that overrides `Store::open_backend`, which limiters call instead.
 #[doc(hidden)]
-pub fn built_in<B: Backend + 'static>(create: impl Fn(BackendContext) -> B + Send + Sync + 'static) -> Arc<dyn Counts> {
-    Arc::new(Applied(BuiltIn { direct: Arc::new(create(BackendContext::new("", None))), create: Some(create) }))
+pub fn built_in(store: impl Store + 'static, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
+    let direct = store.open_backend(name, policies, BackendContext::default())?;
+    Ok(Arc::new(Applied(BuiltIn { direct, store: Box::new(store), name: name.into(), policies: policies.into() })))
 }
 
-/// Converts a backend's reply for a method of [`Counts`].
-pub(crate) fn answer(sent: Sent) -> Answer<Reply> {
-    match sent {
-        Sent::Done(reply) => Box::pin(std::future::ready(reply.map_err(StoreError))),
-        Sent::Later(reply) => Box::pin(reply.map_err(StoreError)),
-    }
-}
-
-struct BuiltIn<F> {
+struct BuiltIn {
     /// Serves direct calls of the methods of [`Counts`], on the caller's runtime.
     direct: Arc<dyn Backend>,
-    /// `None` in a view.
-    create: Option<F>,
+    store: Box<dyn Store>,
+    name: String,
+    policies: Vec<Policy>,
 }
 
-impl<B: Backend + 'static, F: Fn(BackendContext) -> B + Send + Sync + 'static> Apply for BuiltIn<F> {
+impl Apply for BuiltIn {
     fn backend(&self, context: &BackendContext) -> Option<Arc<dyn Backend>> {
-        Some(Arc::new(self.create.as_ref()?(context.clone())))
+        self.store.open_backend(&self.name, &self.policies, context.clone()).ok()
+    }
+
+    fn is_increment_only(&self) -> bool {
+        self.direct.profile().capabilities == Capabilities::OnlyCounts
     }
 
     fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        answer(self.direct.send(Query::Apply(operation), times))
+        match self.direct.send(Query::Apply(operation), times) {
+            Sent::Done(reply) => Box::pin(std::future::ready(reply.map_err(StoreError))),
+            Sent::Later(reply) => Box::pin(reply.map_err(StoreError)),
+        }
     }
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
         self.direct.health(key)
     }
-
-    fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Apply>> {
-        Some(Arc::new(Self { direct: self.direct.with_policies(policies)?, create: None }))
-    }
-
-    fn can_release(&self, key: KeyRef<'_>) -> bool {
-        self.direct.can_release(key)
-    }
 }
 
-impl<F> fmt::Debug for BuiltIn<F> {
+impl fmt::Debug for BuiltIn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("BuiltIn")
     }

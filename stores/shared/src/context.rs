@@ -1,7 +1,7 @@
 //! What the backends on tokio have in common: their runtime, their background tasks and their name in warnings.
 
 use crate::catalog::Recorder;
-use crate::store::Answer;
+use crate::store::{Answer, Store};
 use ratelimit_core::Policy;
 use ratelimit_core::driver::{Executor, Failure, Reply, Sent, Task};
 use std::future::poll_fn;
@@ -14,20 +14,21 @@ use tokio::task::{JoinSet, unconstrained};
 use tokio::time::{sleep, timeout};
 
 /// Returns the runtime of a limiter. With `None` each call uses that of its caller.
-pub(crate) type GetRuntime = Option<fn() -> io::Result<Handle>>;
+type GetRuntime = Option<fn() -> io::Result<Handle>>;
 
 /// What a limiter passes to its backend. It is also the backend's executor.
 #[doc(hidden)]
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct BackendContext {
     description: Arc<str>,
     runtime: GetRuntime,
-    pub(crate) writes_catalog: bool,
+    writes_catalog: bool,
 }
 
 impl BackendContext {
-    pub(crate) fn new(description: &str, runtime: GetRuntime) -> BackendContext {
-        BackendContext { description: description.into(), runtime, writes_catalog: false }
+    /// With `writes_catalog`, a store that has a catalog records the limit there.
+    pub fn new(store: &dyn Store, runtime: GetRuntime, writes_catalog: bool) -> BackendContext {
+        BackendContext { description: store.describe().into(), runtime, writes_catalog }
     }
 
     /// Returns the recorder for a store that has a catalog, unless this limiter must not write to it. `store` identifies

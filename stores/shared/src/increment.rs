@@ -1,16 +1,13 @@
 //! A custom store that consists of one increment function.
 
-use crate::apply::answer;
+use crate::apply::built_in;
 use crate::blocking::run_blocking;
 use crate::clock::now_ms;
 use crate::context::BackendContext;
 use crate::error::OpenError;
-use crate::store::{Answer, Counts, Store, StoreError};
-use futures_util::TryFutureExt;
-use ratelimit_core::driver::{
-    Backend, DEFAULT_DEADLINE_MS, Executor, Failure, FunctionStore, Incrementer, Operation, Query, Reply, Task, Times,
-};
-use ratelimit_core::{Clock, Decision, Hit, Increments, KeyRef, Policy};
+use crate::store::{Answer, Counts, OpenedBackend, Store, StoreError};
+use ratelimit_core::driver::{Executor, Failure, FunctionStore, Incrementer, Task};
+use ratelimit_core::{Clock, Hit, Increments, Policy};
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
@@ -82,11 +79,13 @@ impl Increment {
 
 impl Store for Increment {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        Ok(Arc::new(IncrementCounts(FunctionStore {
-            incrementer: OnRuntime { function: Arc::clone(&self.0), context: BackendContext::new("", None) },
-            increments: Arc::new(Increments::new(name, policies)?),
-            clock: Clock::system(),
-        })))
+        built_in(self.clone(), name, policies)
+    }
+
+    fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
+        let incrementer = OnRuntime { function: Arc::clone(&self.0), context };
+        let increments = Arc::new(Increments::new(name, policies)?);
+        Ok(Arc::new(FunctionStore { incrementer, increments, clock: Clock::system() }))
     }
 }
 
@@ -114,47 +113,7 @@ impl Executor for OnRuntime {
     }
 }
 
-/// A limiter only calls `backend`. The other methods serve a user's own calls, on the caller's runtime.
-struct IncrementCounts(FunctionStore<OnRuntime>);
-
-impl Counts for IncrementCounts {
-    fn backend(&self, context: &BackendContext) -> Option<Arc<dyn Backend>> {
-        let mut backend = self.0.clone();
-        backend.incrementer.context = context.clone();
-        Some(Arc::new(backend))
-    }
-
-    fn decide(&self, key: KeyRef<'_>, now_ms: Option<u64>, cost: u32, take: bool) -> Answer<Decision> {
-        let times = Times { at_ms: now_ms, deadline_ms: DEFAULT_DEADLINE_MS, send_until_ms: u64::MAX };
-        Box::pin(
-            answer(self.0.send(Query::Apply(Operation::Decide { key, cost, take }), times)).map_ok(Reply::decision),
-        )
-    }
-
-    fn refund(&self, _: KeyRef<'_>, _: &Decision, _: Option<u64>) -> Answer<u32> {
-        Box::pin(std::future::ready(Ok(0)))
-    }
-
-    fn reset(&self, _: KeyRef<'_>) -> Answer<bool> {
-        Box::pin(std::future::ready(Ok(false)))
-    }
-
-    fn clear(&self) -> Answer<()> {
-        Box::pin(std::future::ready(Ok(())))
-    }
-
-    fn only_counts(&self) -> bool {
-        true
-    }
-}
-
 impl fmt::Debug for Increment {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Increment")
-    }
-}
-
-impl fmt::Debug for IncrementCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Increment")
     }

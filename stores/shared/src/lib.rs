@@ -12,6 +12,8 @@ pub mod catalog;
 mod clock;
 #[cfg(feature = "network")]
 mod context;
+#[cfg(feature = "network")]
+mod custom;
 mod error;
 #[cfg(feature = "network")]
 mod increment;
@@ -20,8 +22,6 @@ mod legacy;
 #[doc(hidden)]
 pub mod net;
 mod process;
-#[cfg(feature = "network")]
-mod remote;
 #[cfg(feature = "runtime")]
 mod runtime;
 mod settings;
@@ -52,13 +52,11 @@ pub use process::{PerProcess, process_id};
 pub use ratelimit_core::driver::Times;
 #[doc(inline)]
 pub use ratelimit_core::driver::{CallError, StoredKey, hex, identity, plain_letters};
-#[cfg(feature = "network")]
-pub use remote::Remote;
 #[cfg(feature = "runtime")]
 pub use runtime::{RuntimeThread, runtime};
 pub use settings::{OnStoreError, Warner, default_settings};
 #[cfg(feature = "network")]
-pub use store::{Answer, Counts, Store, StoreError};
+pub use store::{Answer, Counts, OpenedBackend, Store, StoreError};
 pub use streams::{above_standard_streams, above_standard_streams_async};
 pub use threads::{deferred, spawn_thread, uncancellable, uncancellable_if};
 pub use validate::validate;

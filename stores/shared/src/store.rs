@@ -1,9 +1,10 @@
 //! The traits that a store implements.
 
+use crate::apply::Apply;
 use crate::context::BackendContext;
 use crate::error::OpenError;
 use futures_util::TryFutureExt;
-use ratelimit_core::driver::{Backend, Failure, Health, Operation, Reply, Times};
+use ratelimit_core::driver::{Backend, Failure, Operation, Reply, Times};
 use ratelimit_core::{Decision, KeyRef, Policy};
 use std::fmt;
 use std::future::Future;
@@ -14,6 +15,9 @@ use std::sync::Arc;
 ///
 /// It borrows nothing from the call, so a grant that arrives after the deadline can still be rolled back.
 pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send>>;
+
+#[doc(hidden)]
+pub type OpenedBackend = Result<Arc<dyn Backend>, OpenError>;
 
 /// Storage that several processes can reach, such as a Redis server. One store can serve many limiters.
 pub trait Store: fmt::Debug + Send + Sync {
@@ -28,6 +32,12 @@ pub trait Store: fmt::Debug + Send + Sync {
     /// Returns the store's name in warnings, such as its URL. It must not contain a password.
     fn describe(&self) -> String {
         "your own store".to_owned()
+    }
+
+    /// Returns the backend that a limiter calls. A built-in store returns its own.
+    #[doc(hidden)]
+    fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
+        crate::custom::backend(self.open(name, policies)?, policies, context)
     }
 
     /// Lets a handle find the cluster behind it.
@@ -58,9 +68,9 @@ pub trait Counts: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Returns the backend of a built-in store. The limiter then calls that backend, and no other method of this trait.
+    /// Returns the store behind an [`Applied`](crate::Applied), which also has views, charges and blocks.
     #[doc(hidden)]
-    fn backend(&self, _context: &BackendContext) -> Option<Arc<dyn Backend>> {
+    fn as_apply(&self) -> Option<&dyn Apply> {
         None
     }
 
@@ -84,30 +94,6 @@ pub trait Counts: fmt::Debug + Send + Sync {
             }
             Operation::Sweep | Operation::Len => Box::pin(std::future::ready(Ok(Reply::Count(0)))),
         }
-    }
-
-    /// Returns the same counters under the validated policies of a view, if the store supports views.
-    #[doc(hidden)]
-    fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Counts>> {
-        None
-    }
-
-    /// Returns whether `apply` supports `Charge`, `Release` and `Block`. If not, the limiter rejects these calls.
-    #[doc(hidden)]
-    fn has_quotas(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the server that owns the key supports `Release`.
-    #[doc(hidden)]
-    fn can_release(&self, _key: KeyRef<'_>) -> bool {
-        self.has_quotas()
-    }
-
-    /// Returns the health of the server that owns the key, if the store tracks it. Otherwise the limiter does.
-    #[doc(hidden)]
-    fn health(&self, _key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
-        None
     }
 }
 

@@ -117,7 +117,7 @@ mod signals {
 
 #[cfg(all(test, target_os = "linux", feature = "runtime"))]
 mod tests {
-    use crate::{Increment, Remote, Times, block_on, runtime};
+    use crate::{BackendContext, Increment, Store, Times, block_on, runtime};
     use ratelimit_core::driver::{Operation, Sent};
     use ratelimit_core::{KeyRef, Policy};
     use std::time::Duration;
@@ -132,7 +132,9 @@ mod tests {
             io::Result::Ok(1)
         });
         let policies = Policy::parse_stack("5/minute").expect("it is valid");
-        let backend = Remote::open(&store, "signals", &policies, Some(runtime)).expect("it opens");
+        let backend = store
+            .open_backend("signals", &policies, BackendContext::new(&store, Some(runtime), false))
+            .expect("it opens");
         let check = Operation::Decide { key: KeyRef::plain(b"ada"), cost: 1, take: true };
         let times = Times { at_ms: None, deadline_ms: 60_000, send_until_ms: u64::MAX };
         let Sent::Later(reply) = backend.send(ratelimit_core::driver::Query::Apply(check), times) else {

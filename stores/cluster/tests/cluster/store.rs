@@ -37,7 +37,7 @@ async fn a_cluster_that_searches_is_busy_and_sends_no_late_call() {
     let times = Times { at_ms: None, deadline_ms: 50, send_until_ms: began_ms + 50 };
     let take = Operation::Decide { key: "ada".as_key(), cost: 1, take: true };
     let answers = [Operation::Clear, take].map(|operation| counts.apply(operation, times));
-    let failure = counts.health(None).unwrap().explain(began_ms, 50, began_ms + 50);
+    let failure = counts.as_apply().unwrap().health(None).explain(began_ms, 50, began_ms + 50);
     assert!(matches!(&failure, Failure::Busy(cause) if cause.contains("prepares")), "{failure:?}");
     for answer in answers {
         assert_eq!(answer.await, Err(StoreError::not_sent()));
@@ -90,7 +90,8 @@ async fn a_block_reaches_the_leader_through_a_third_process() {
     let _ = between.decide("ada".as_key(), None, 1, false).await.unwrap();
     let follower = open(&hidden(1), "sliding 5/hour");
     assert!(follower.apply(block("bob"), times).await.unwrap().decision().blocked);
-    assert!(follower.can_release("bob".as_key()));
+    let backend = follower.as_apply().unwrap().backend(&Default::default()).unwrap();
+    assert!(backend.can_release("bob".as_key()));
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use ratelimit_core::driver::{Operation, Query, Sent, Times};
 use ratelimit_core::{AsKey, Key, Policy};
 use ratelimit_postgres::Postgres;
 use ratelimit_postgres::inspect::read_catalogs;
-use ratelimit_shared::Remote;
+use ratelimit_shared::{BackendContext, Store};
 use ratelimit_testkit::PostgresServer;
 
 const LIMIT: &str = "fixed 10/month; sliding 8/hour; bucket 6 + 1/day";
@@ -20,8 +20,10 @@ const COLUMNS: &str = "SELECT table_name, column_name, data_type, is_nullable FR
 async fn version_1_is_read_and_written() {
     let server = PostgresServer::start(&[]);
     let (store, policies) = (Postgres::new(&server.url).unwrap(), Policy::parse_stack(LIMIT).unwrap());
-    let (backend, parts) =
-        (Remote::open_recorded(&store, "api", &policies, None, true).unwrap(), Key::parts(&["a", "b"]));
+    let (backend, parts) = (
+        store.open_backend("api", &policies, BackendContext::new(&store, None, true)).unwrap(),
+        Key::parts(&["a", "b"]),
+    );
     for (operation, after_ms) in [
         (Operation::Decide { key: "ada".as_key(), cost: 2, take: true }, 0),
         (Operation::Decide { key: "ada".as_key(), cost: 1, take: true }, 1_000),

@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use ratelimit_core::driver::{Failure, Operation, Query, Times};
 use ratelimit_core::{AsKey, Policy};
 use ratelimit_postgres::{Postgres, inspect};
-use ratelimit_shared::{Remote, Store, now_ms};
+use ratelimit_shared::{BackendContext, Store, now_ms};
 use ratelimit_testkit::{PostgresServer, ran_alone, until};
 use std::sync::Arc;
 use std::time::Duration;
@@ -112,7 +112,7 @@ async fn a_commit_that_waits_for_an_absent_standby_is_cancelled() {
     ] {
         let store = Postgres::new(&format!("{url}&synchronous_commit=on")).unwrap();
         let policies = Policy::parse_stack("sliding 1000/day").unwrap();
-        let backend = Remote::open_recorded(&store, "api", &policies, None, false).unwrap();
+        let backend = store.open_backend("api", &policies, BackendContext::new(&store, None, false)).unwrap();
         let waiting = || count_sessions(server, "wait_event = 'SyncRep'");
         let take = Query::Apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: true });
         let _reply = backend.send(take, Times { at_ms: None, deadline_ms: 60_000, send_until_ms: u64::MAX });
@@ -173,7 +173,7 @@ async fn failure_of_stopped_hosts(sql: &str) -> Failure {
     server.run(inspect::migration().split("--").next().unwrap());
     let policies = Policy::parse_stack(LIMIT).unwrap();
     let _ = store.open("api", &policies).unwrap().decide("ada".as_key(), None, 1, true).await.unwrap();
-    let backend = Remote::open_recorded(&store, "api", &policies, None, false).unwrap();
+    let backend = store.open_backend("api", &policies, BackendContext::new(&store, None, false)).unwrap();
     server.run(sql);
     server.run("-STOP");
     // Each sleep gives the runtime, which has one thread, a turn.

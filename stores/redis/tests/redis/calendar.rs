@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_redis::Redis;
 use ratelimit_redis_script::Script;
-use ratelimit_shared::Remote;
+use ratelimit_shared::{BackendContext, Store};
 use ratelimit_testkit::redis::{Server, valkey};
 
 const MINUTE_MS: u64 = 60_000;
@@ -33,8 +33,10 @@ async fn periods_end_where_core_says_in_every_kind_of_year() {
         ("1/month from day 31 in UTC-00:15", (1 << 52) - 9000 * DAY_MS, 200),
         ("1/week from friday in UTC-12", 0, 3),
     ] {
-        let (backend, window) =
-            (Remote::open(&redis, "ends", &policies(limit), None).unwrap(), policies(limit)[0].window());
+        let (backend, window) = (
+            redis.open_backend("ends", &policies(limit), BackendContext::new(&redis, None, false)).unwrap(),
+            policies(limit)[0].window(),
+        );
         let ends = std::iter::successors(Some(from_ms), |ms| Some(window.bounds_ms(*ms).end)).skip(1).take(periods);
         let times: Vec<_> = ends.flat_map(|ms| [ms - 1, ms]).collect();
         for times in times.chunks(200) {

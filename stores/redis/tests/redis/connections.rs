@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 /// Returns why a limiter skips the server.
 fn skipped(counts: &Arc<dyn Counts>) -> Option<String> {
-    counts.health(None).unwrap().skipped(1000, now_ms()).map(|failure| failure.cause().to_owned())
+    counts.as_apply().unwrap().health(None).skipped(1000, now_ms()).map(|failure| failure.cause().to_owned())
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Counts that version 1 of the format has in a server.
 
 use crate::client::{TextClient, usage};
-use crate::{open, policies};
+use crate::{check_view, open};
 use ratelimit_core::AsKey;
 use ratelimit_testkit::redis::Server;
 use redis::{Client, cmd};
@@ -39,9 +39,8 @@ async fn blocks_and_use_above_the_limit_are_read() {
     let counts = open(&server.url(), "login", LIMIT);
     // The block ends after 10 minutes. Then the key has used 100 permits, so the bucket has one after 21 more.
     for (fixed, sliding, policy, minutes) in [(90, 70, 2, 70), (100, 101, 0, 60), (101, 101, 1, 31)] {
-        let view = policies(&format!("{fixed}/hour; bucket 80 + 1/minute; sliding {sliding}/hour"));
-        let decision =
-            counts.with_policies(&view).unwrap().decide("ada".as_key(), Some(START_MS), 1, true).await.unwrap();
+        let view = format!("{fixed}/hour; bucket 80 + 1/minute; sliding {sliding}/hour");
+        let decision = check_view(&counts, &view, Some(START_MS)).await;
         assert_eq!(
             (decision.blocked, decision.policy, decision.retry_after_ms),
             (true, policy, Some(minutes * 60_000))

@@ -23,7 +23,8 @@ mod shared;
 mod through;
 mod tls;
 
-use ratelimit_core::{AsKey, Policy};
+use ratelimit_core::driver::{Operation, Query, Sent, Times};
+use ratelimit_core::{AsKey, Decision, Policy};
 use ratelimit_redis::Redis;
 use ratelimit_shared::{Counts, Shared, Store};
 use ratelimit_testkit::until;
@@ -45,4 +46,15 @@ fn limiter(url: &str, limit: &str) -> Shared {
 
 fn open(url: &str, name: &str, limit: &str) -> Arc<dyn Counts> {
     Redis::new(url).unwrap().open(name, &policies(limit)).unwrap()
+}
+
+/// Queues a check of the key "ada" under other limits.
+fn check_view(counts: &Arc<dyn Counts>, limit: &str, at_ms: Option<u64>) -> impl Future<Output = Decision> + use<> {
+    let backend = counts.as_apply().unwrap().backend(&Default::default()).unwrap();
+    let check = Query::Apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: true });
+    let times = Times { at_ms, deadline_ms: 1_000, send_until_ms: u64::MAX };
+    let Sent::Later(reply) = backend.with_policies(&policies(limit)).unwrap().send(check, times) else {
+        panic!("the check was not sent")
+    };
+    async { reply.await.unwrap().decision() }
 }

@@ -1,11 +1,11 @@
 //! What views, charges and blocks need of a server, beyond right decisions.
 
-use crate::{open, policies, take, until};
+use crate::{check_view, open, policies, take, until};
 use futures_util::future::join_all;
 use ratelimit_core::driver::{Operation, Supervisor, Transport};
 use ratelimit_core::{AsKey, Policy};
 use ratelimit_redis::Redis;
-use ratelimit_shared::{Counts, OpenError, Remote, Store, Times, default_settings};
+use ratelimit_shared::{BackendContext, Counts, OpenError, Store, Times, default_settings};
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::Server;
 use std::sync::Arc;
@@ -19,9 +19,9 @@ const DAY_MS: u64 = 86_400_000;
 async fn calls_are_joined_only_if_their_limits_are_equal() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "plans", "sliding 5/day");
-    let view = |limit| counts.with_policies(&policies(&format!("sliding {limit}/day"))).unwrap();
-    let answers = join_all([10, 10, 100, 100, 2, 10].map(|limit| take(&view(limit), "ada"))).await;
-    assert_eq!(answers, [9, 8, 97, 96, 0, 5].map(Ok));
+    let check = |limit| check_view(&counts, &format!("sliding {limit}/day"), None);
+    let decisions = join_all([10, 10, 100, 100, 2, 10].map(check)).await;
+    assert_eq!(Vec::from_iter(decisions.iter().map(|decision| decision.remaining)), [9, 8, 97, 96, 0, 5]);
     assert_eq!(server.number("cmdstat_eval:calls=") + server.number("cmdstat_evalsha:calls="), 4);
 }
 
@@ -69,7 +69,7 @@ async fn a_key_stays_until_its_block_and_its_debt_are_over() {
 async fn a_view_of_a_limit_of_0_finds_its_server_again() {
     let port = free_port();
     let (redis, closed) = (Redis::new(&format!("redis://127.0.0.1:{port}")).unwrap(), policies("0/day"));
-    let backend = Remote::open(&redis, "plans", &closed, None).unwrap();
+    let backend = redis.open_backend("plans", &closed, BackendContext::new(&redis, None, false)).unwrap();
     let limiter = Arc::new(Supervisor::alone("plans", &closed, backend, default_settings()).unwrap());
     let view = Arc::new(limiter.with_policies(&policies("1000/day")).unwrap());
     let check = Operation::Decide { key: "ada".as_key(), cost: 1, take: true };
@@ -95,7 +95,7 @@ fn a_store_that_delegates_open_keeps_all_features_and_its_description() {
 
     let server = Server::start("redis-server", &[]);
     let store = Prefixed(Redis::new(&server.url()).unwrap());
-    let backend = Remote::open(&store, "plans", &policies("5/day"), None).unwrap();
+    let backend = store.open_backend("plans", &policies("5/day"), BackendContext::new(&store, None, false)).unwrap();
     let view = backend.with_policies(&policies("9/day")).unwrap();
     let profile = view.profile();
     assert!(profile.has_quotas && view.can_release("ada".as_key()) && profile.transport == Transport::Connections);

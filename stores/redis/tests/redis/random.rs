@@ -6,7 +6,7 @@ use crate::policies;
 use ratelimit_core::driver::{Backend, Operation, Reply};
 use ratelimit_core::{AsKey, Decision, KeyRef, Kind, Records};
 use ratelimit_redis::Redis;
-use ratelimit_shared::Remote;
+use ratelimit_shared::{BackendContext, Store};
 use ratelimit_testkit::redis::{Server, valkey};
 use std::sync::Arc;
 
@@ -119,7 +119,7 @@ async fn compare_all(program: &str) {
     let runs = runs.chain(quotas.map(|(limits, greatest_cost, tick_ms)| (limits, greatest_cost, 1200, tick_ms)));
     let runs = runs.map(|(limits, greatest_cost, steps, tick_ms)| {
         let ways = [
-            Remote::open(&redis, "random", &policies(limits[0]), None).unwrap(),
+            redis.open_backend("random", &policies(limits[0]), BackendContext::new(&redis, None, false)).unwrap(),
             TextClient::new([&server]).open("random", limits[0]),
             TextClient::new([&server]).without_struct().open("random", limits[0]),
         ];

@@ -3,9 +3,7 @@
 use super::options::SharedOptions;
 use crate::error::OpenError;
 use crate::process::process_id;
-use crate::remote::Remote;
 use crate::store::Store;
-use crate::validate::validate;
 use ratelimit_core::driver::{CallError, Member, Operation, Reply, Supervisor};
 use ratelimit_core::{AsKey, Decision, KeyRef, Policy, Stats};
 use std::sync::Arc;
@@ -36,17 +34,6 @@ impl Shared {
     /// If the name is empty, or a policy is out of range or not supported by the store.
     pub fn new(policies: &[Policy], name: &str, store: &dyn Store) -> Result<Shared, OpenError> {
         SharedOptions::new().open(policies, name, store)
-    }
-
-    pub(super) fn with_options(
-        policies: &[Policy],
-        name: &str,
-        store: &dyn Store,
-        options: &SharedOptions,
-    ) -> Result<Shared, OpenError> {
-        validate(name, policies, options.settings.max_identities)?;
-        let backend = Remote::open_recorded(store, name, policies, None, true)?;
-        Ok(Shared(Arc::new(Supervisor::alone(name, policies, backend, options.settings.clone())?)))
     }
 
     /// Takes one permit for `key` if the limit allows it. Does not wait for permits.

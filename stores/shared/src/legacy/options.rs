@@ -1,11 +1,13 @@
 //! The builder for `Shared`.
 
 use super::limiter::Shared;
+use crate::context::BackendContext;
 use crate::error::OpenError;
 use crate::settings::{OnStoreError, default_settings};
 use crate::store::Store;
+use crate::validate::validate;
 use ratelimit_core::Policy;
-use ratelimit_core::driver::Settings;
+use ratelimit_core::driver::{Settings, Supervisor};
 use ratelimit_core::queue::timeout_ms;
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,6 +80,8 @@ impl SharedOptions {
     /// # Errors
     /// If the name is empty, or a policy is out of range or not supported by the store.
     pub fn open(&self, policies: &[Policy], name: &str, store: &dyn Store) -> Result<Shared, OpenError> {
-        Shared::with_options(policies, name, store, self)
+        validate(name, policies, self.settings.max_identities)?;
+        let backend = store.open_backend(name, policies, BackendContext::new(store, None, true))?;
+        Ok(Shared(Arc::new(Supervisor::alone(name, policies, backend, self.settings.clone())?)))
     }
 }
