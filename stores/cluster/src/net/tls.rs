@@ -74,7 +74,7 @@ impl Tls {
         let provider = provider();
         let client = client(&provider)
             .map(|builder| {
-                let verifier = Arc::new(AnyCertificate(provider.clone()));
+                let verifier = Arc::new(PeerVerifier { ca: None, provider: provider.clone() });
                 builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()
             })
             .map_err(|error| failed(&error))?;
@@ -103,7 +103,8 @@ impl Tls {
         }
         let (provider, roots) = (provider(), Arc::new(roots));
         let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build();
-        let servers = Arc::new(AnyName(servers.map_err(|error| invalid("ca", &error))?));
+        let ca = Some(servers.map_err(|error| invalid("ca", &error))?);
+        let servers = Arc::new(PeerVerifier { ca, provider: provider.clone() });
         let clients = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build();
         let clients = clients.map_err(|error| invalid("ca", &error))?;
         let client = client(&provider)
@@ -183,20 +184,33 @@ fn server(provider: &Arc<CryptoProvider>) -> Result<rustls::ConfigBuilder<Server
     ServerConfig::builder_with_provider(provider.clone()).with_protocol_versions(&[&TLS13])
 }
 
-/// Accepts every certificate, because the proofs show who the other end is. The signature still has to be right.
+/// Accepts a certificate from the CA for any name, because processes are reached at addresses that they learn from each
+/// other.
 #[derive(Debug)]
-struct AnyCertificate(Arc<CryptoProvider>);
+struct PeerVerifier {
+    /// `None` with a secret: every certificate is accepted, because the proofs show who the other end is. The signature
+    /// still has to be right.
+    ca: Option<Arc<WebPkiServerVerifier>>,
+    provider: Arc<CryptoProvider>,
+}
 
-impl ServerCertVerifier for AnyCertificate {
+impl ServerCertVerifier for PeerVerifier {
     fn verify_server_cert(
         &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
+        cert: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        Ok(ServerCertVerified::assertion())
+        let Some(ca) = &self.ca else { return Ok(ServerCertVerified::assertion()) };
+        // The name is the last thing that is tested.
+        match ca.verify_server_cert(cert, intermediates, name, ocsp, now) {
+            Err(Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) => Ok(ServerCertVerified::assertion()),
+            result => result,
+        }
     }
 
     fn verify_tls12_signature(
@@ -214,56 +228,10 @@ impl ServerCertVerifier for AnyCertificate {
         cert: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, cert, signature, &self.0.signature_verification_algorithms)
+        verify_tls13_signature(message, cert, signature, &self.provider.signature_verification_algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
-    }
-}
-
-/// Accepts a certificate from the CA for any name, because processes are reached at addresses that they learn from each
-/// other.
-#[derive(Debug)]
-struct AnyName(Arc<WebPkiServerVerifier>);
-
-impl ServerCertVerifier for AnyName {
-    fn verify_server_cert(
-        &self,
-        cert: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        // The name is the last thing that is tested.
-        match self.0.verify_server_cert(cert, intermediates, name, ocsp, now) {
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) => Ok(ServerCertVerified::assertion()),
-            result => result,
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, cert, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, cert, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
+        self.provider.signature_verification_algorithms.supported_schemes()
     }
 }
