@@ -47,7 +47,8 @@ LIBRARY = {
 }
 SYSTEM = ["-lpthread", "-ldl", "-lm", "-Wl,--gc-sections"]
 if sys.platform == "darwin":
-    SYSTEM = ["-liconv", "-framework", "Security", "-framework", "CoreFoundation", "-Wl,-dead_strip"]
+    SYSTEM = ["-liconv", "-framework", "Security", "-framework", "CoreFoundation"]
+    SYSTEM += ["-framework", "SystemConfiguration", "-Wl,-dead_strip"]
 # It links the static library in half the time. test_install.py uses the usual linker.
 SYSTEM += ["-fuse-ld=gold"] if shutil.which("ld.gold") else []
 # Reachable memory is not a leak: the library keeps freed limiters to detect their use.

@@ -17,7 +17,8 @@ BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 
 FENCE = re.compile(r"^```c\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic"]
-SYSTEM = "-liconv -framework Security -framework CoreFoundation" if sys.platform == "darwin" else "-lpthread -ldl -lm"
+FRAMEWORKS = "-framework Security -framework CoreFoundation -framework SystemConfiguration"
+SYSTEM = f"-liconv {FRAMEWORKS}" if sys.platform == "darwin" else "-lpthread -ldl -lm"
 
 
 def programs(page):

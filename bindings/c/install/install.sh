@@ -21,7 +21,8 @@ if [ -e "$built/libratelimit.so" ]; then
 elif [ -e "$built/libratelimit.dylib" ]; then
   link=libratelimit.dylib soname=libratelimit.$abi.dylib file=libratelimit.$version.dylib
   # macOS finds a library with such an install name only through the program's run path.
-  loader=@rpath/$soname rpath=' -Wl,-rpath,${libdir}' system='-liconv -framework Security -framework CoreFoundation'
+  loader=@rpath/$soname rpath=' -Wl,-rpath,${libdir}'
+  system='-liconv -framework Security -framework CoreFoundation -framework SystemConfiguration'
 else
   echo "$built has no libratelimit.so or libratelimit.dylib: run \"make library\" first" >&2
   exit 1
