@@ -67,7 +67,7 @@ def over_c(script: str, needs: str, after: str = "", linux_only: bool = True) ->
 
 def on_platform(system: str, needs: str, after: str = "") -> Step:
     """Returns a step that builds packages for another system and tests them."""
-    needs = f"cargo cc redis-server {needs}"
+    needs = f"cargo cc redis-server postgresql openssl {needs}"
     return Step(f"{OTHER_SYSTEMS} {system}", after, needs, linux_only=True, limit_s=BUILD_LIMIT_S)
 
 
@@ -392,7 +392,11 @@ PACKAGES = {
     "check-oldest-frameworks": Step(
         venv("oldest", "python/requirements-oldest.txt")
         + f'BIN="$CARGO_TARGET_DIR/python/oldest/bin"; {INSTALL_WHEEL}\n'
-        + pytest("-W ignore tests/web/test_{defaults,django_apis,flask_factories,groups,methods_and_reset}.py"),
+        + pytest(
+            "-W ignore tests/web/test_{concurrency_limits,defaults,django_apis,flask_factories,groups}.py "
+            # An old FastAPI needs the middleware for a concurrency limit.
+            "tests/web/test_methods_and_reset.py -k 'not holds_its_place[False]'"
+        ),
         "build-wheel",
         "venv redis-server",
     ),

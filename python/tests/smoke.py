@@ -1,6 +1,6 @@
 """Tests an installed package on any system, with nothing but Python: the vectors, waiting and stores.
 
-smoke.py SITE [REDIS_URL]    SITE is the directory that the package has to come from
+smoke.py SITE [STORE_URL...]    SITE is the directory that the package has to come from
 
 The cluster store always runs, because it needs no server.
 """
@@ -12,6 +12,7 @@ import sys
 import sysconfig
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 from world import WAYS, World, cases, fits
@@ -90,6 +91,19 @@ def share(*stores: str | ratelimit.Cluster) -> None:
     assert {decision.decided_by for decision in decisions} == {"store"}
     assert sum(decision.allowed for decision in decisions) == 150
     wait(open_limit("sliding 1/20ms", "paced", stores[1]))
+    hold(*(ratelimit.Concurrency(1, name=f"jobs-{run}", store=store, deadline_ms=TIMEOUT_S * 1000) for store in stores))
+
+
+def hold(one: ratelimit.Concurrency, other: ratelimit.Concurrency) -> None:
+    """Passes the only place of a concurrency limit from a thread to a task."""
+
+    async def in_task() -> int:
+        async with other.hold("ada", timeout=TIMEOUT_S):
+            return await one.ain_flight("ada")
+
+    with one.hold("ada"), suppress(ratelimit.RateLimited), other.hold("ada"):
+        raise AssertionError("the place was granted twice")
+    assert asyncio.run(in_task()) == 1
 
 
 def share_in_cluster() -> None:
@@ -101,7 +115,7 @@ def share_in_cluster() -> None:
     leader.leave()
 
 
-def main(site: str, redis_url: str = "") -> None:
+def main(site: str, *urls: str) -> None:
     found = Path(ratelimit.__file__).resolve()
     assert found.is_relative_to(Path(site).resolve()), f"{found} is not in {site}"
     for name in ("py.typed", "_ratelimit.pyi", "usage-rules.md"):
@@ -110,11 +124,11 @@ def main(site: str, redis_url: str = "") -> None:
     use_each_module()
     wait(ratelimit.Limiter("sliding 1/20ms"))
     share_in_cluster()
-    if redis_url:
-        share(redis_url, redis_url)
+    for url in urls:
+        share(url, url)
     if sysconfig.get_config_var("Py_GIL_DISABLED"):
         assert not sys._is_gil_enabled(), "the package has enabled the GIL"  # type: ignore[attr-defined]
-    stores = "cluster, Redis" if redis_url else "cluster"
+    stores = ", ".join(["cluster", *(url.partition(":")[0] for url in urls)])
     print(f"Python {platform.python_version()} on {sysconfig.get_platform()}: {steps} steps, waiting, {stores}")
 
 

@@ -1,9 +1,10 @@
-"""Tests that counts are exact when threads contend without the GIL: `contention.py [REDIS_URL]`."""
+"""Tests that counts are exact when threads contend without the GIL: `contention.py [STORE_URL...]`."""
 
 import asyncio
 import sys
 import tempfile
 import threading
+import time
 import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -73,20 +74,36 @@ def wait_in_queue() -> None:
     assert total(lambda _: sum(limiter.consume("ada", timeout=TIMEOUT_S).allowed for _ in range(100))) == 100 * THREADS
 
 
-def main(*redis_urls: str) -> None:
+def hold_places(jobs: ratelimit.Concurrency) -> None:
+    places = threading.Semaphore(jobs.limit)
+
+    @jobs.hold("ada", timeout=TIMEOUT_S)
+    def work() -> int:
+        assert places.acquire(blocking=False), "more jobs run than the limit allows"
+        time.sleep(0.001)
+        places.release()
+        return 1
+
+    assert total(lambda _: sum(work() for _ in range(20))) == 20 * THREADS
+    assert jobs.in_flight("ada") == 0
+
+
+def main(*urls: str) -> None:
     contend(ratelimit.Limiter("sliding 32000/day"), 32_000)
     insert_keys()
     create_views()
     wait_in_queue()
     with tempfile.TemporaryDirectory() as directory:
         has_file_store = (sys.platform, sys.byteorder) == ("linux", "little")
-        stores = ["memory://", *([f"file://{directory}"] if has_file_store else []), *redis_urls]
+        stores = ["memory://", *([f"file://{directory}"] if has_file_store else []), *urls]
         for store in stores:
             name = f"contention-{uuid.uuid4()}"
             contend(ratelimit.shared("sliding 960/day", name=name, store=store, deadline_ms=TIMEOUT_S * 1000), 960)
+            hold_places(ratelimit.Concurrency(2, name=f"{name}-jobs", store=store, deadline_ms=TIMEOUT_S * 1000))
     # Last, because an import can enable the GIL at any time.
     assert not getattr(sys, "_is_gil_enabled", lambda: True)(), "the GIL is enabled"
-    print(f"{THREADS} threads without the GIL got exact counts, in process and in {', '.join(stores)}")
+    schemes = ", ".join(store.partition(":")[0] for store in stores)
+    print(f"{THREADS} threads without the GIL got exact counts, in process and in {schemes}")
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from support import CARGO_OUT, HERE, IS_RELEASE, OUT, PROFILE, ROOT, TARGET, conda, empty, redis, run
+from support import CARGO_OUT, HERE, IS_RELEASE, OUT, PROFILE, ROOT, TARGET, conda, empty, run, stores
 from wine import MINGW, windows_path, wine
 
 VENV = TARGET / "python/venv/bin"
@@ -37,8 +37,8 @@ def install_wheel(wheel: Path, platform: str) -> Path:
 def windows_python() -> None:
     python = conda("win-64", "python=3.12") / "python.exe"
     site = windows_path(install_wheel(build_wheel(OUT / "windows-python", WINDOWS), "win_amd64"))
-    with wine() as windows, redis() as url:
-        windows.run(python, windows_path(SMOKE), site, url, wants_pipes=True, PYTHONPATH=site)
+    with wine() as windows, stores() as urls:
+        windows.run(python, windows_path(SMOKE), site, *urls, wants_pipes=True, PYTHONPATH=site)
 
 
 def windows_node() -> None:
@@ -55,8 +55,8 @@ def windows_node() -> None:
     # Without it, Node.js would resolve the package's name to the checkout.
     (out / "package.json").write_text("{}")
     run("npm", "install", "--prefix", out, "--offline", "--no-audit", "--os", "win32", archive)
-    with wine() as windows, redis() as url:
-        windows.run(node, windows_path(HERE / "smoke.mjs"), windows_path(out), url, wants_pipes=False)
+    with wine() as windows, stores() as urls:
+        windows.run(node, windows_path(HERE / "smoke.mjs"), windows_path(out), *urls, wants_pipes=False)
 
 
 def arm_python() -> None:
@@ -64,8 +64,8 @@ def arm_python() -> None:
     linker = {"CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER": "aarch64-linux-gnu-gcc"}
     wheel = build_wheel(OUT / "arm-python", "aarch64-unknown-linux-gnu", "--compatibility", "linux", **linker)
     site = install_wheel(wheel, "linux_aarch64")
-    with redis() as url:
-        run("qemu-aarch64", "-L", "/usr/aarch64-linux-gnu", python, SMOKE, site, url, env={"PYTHONPATH": site})
+    with stores() as urls:
+        run("qemu-aarch64", "-L", "/usr/aarch64-linux-gnu", python, SMOKE, site, *urls, env={"PYTHONPATH": site})
 
 
 def free_threaded() -> None:
@@ -73,8 +73,8 @@ def free_threaded() -> None:
     # A list of features replaces that of pyproject.toml, which has abi3.
     options = ["--compatibility", "linux", "--features", "pyo3/macros", "--interpreter", str(base)]
     wheel = build_wheel(out, "x86_64-unknown-linux-gnu", *options)
-    with redis() as url:
-        run(base, HERE / "try_package.py", out, url)
+    with stores() as urls:
+        run(base, HERE / "try_package.py", out, *urls)
     run(base, "-m", "venv", out / "venv")
     python = out / "venv/bin/python"
     pinned = re.findall(r"(?m)^(?:pytest|redis|trio)\b.*", (ROOT / "python/requirements.txt").read_text())
@@ -100,15 +100,15 @@ def musl() -> None:
         "shared": [f"-L{out}/lib", "-lratelimit", f"-Wl,-rpath,{out}/lib"],
         "static": ["-static", f"{out}/lib/libratelimit.a", f"{out}/libgcc_s.a"],
     }
-    sources = [*(ROOT / f"tests/c/{name}.c" for name in ("vectors", "threads", "shared")), HERE / "smoke.c"]
-    for source in sources:
+    sources = [ROOT / f"tests/c/{name}.c" for name in ("vectors", "threads", "shared", "concurrency")]
+    for source in [*sources, HERE / "smoke.c"]:
         run("musl-gcc", "-std=c11", f"-I{out}/include", "-Itests", "-c", source, "-o", out / "program.o")
         for name, linking in linkings.items():
             program = out / f"{source.stem}-{name}"
             run("musl-gcc", out / "program.o", *linking, "-o", program)
             if source.parent == HERE:
-                with redis() as url:
-                    run(program, url)
+                with stores() as urls:
+                    run(program, *urls)
             else:
                 run(program)
     stuck_lock: list[str | Path] = [HERE / "stuck_lock.c", *linkings["static"], "-o", out / "stuck_lock"]
@@ -127,8 +127,17 @@ def macos() -> None:
 
     rustc then warns that it finds no SDK, and no linked file to strip.
     """
-    options = ["--locked", "--workspace", "--all-features", *PROFILE, *without_c(MACOS), "--target-dir", str(CARGO_OUT)]
-    run("cargo", "build", *options, env={"CARGO_TARGET_AARCH64_APPLE_DARWIN_LINKER": "true", **NO_PYTHON})
+    options = ["--locked", *PROFILE, *without_c(MACOS), "--target-dir", str(CARGO_OUT)]
+    variables = {"CARGO_TARGET_AARCH64_APPLE_DARWIN_LINKER": "true", **NO_PYTHON}
+    run("cargo", "build", "--workspace", "--all-features", *options, env=variables)
+    # A new dependency can need another framework, which users of the static library have to link.
+    needed = CARGO_OUT / MACOS / "native-static-libs"
+    library = ["--package=ratelimit-c", "--lib", "--crate-type=staticlib"]
+    run("cargo", "rustc", *library, *options, "--", f"--print=native-static-libs={needed}", env=variables)
+    for file in ("bindings/c/install/install.sh", "docs/languages/c.md"):
+        for flag in re.findall(r"-framework \w+", needed.read_text()):
+            if flag not in (ROOT / file).read_text():
+                sys.exit(f"{file} lacks {flag}, which the static library needs")
 
 
 def types() -> None:

@@ -1,4 +1,4 @@
-/* Tests waiting, and an exact limit in Redis for several threads: `smoke REDIS_URL`. tests/c has the other programs. */
+/* Tests waiting, and an exact limit for several threads: `smoke STORE_URL...`. tests/c has the other programs. */
 #define _XOPEN_SOURCE 700
 #include <pthread.h>
 #include <ratelimit.h>
@@ -80,10 +80,12 @@ static void wait_for_permits(const char *store) {
 }
 
 int main(int argc, char **argv) {
-  if (EXPECT(argc == 2 && sem_init(&finished, 0, 0) == 0)) {
+  if (EXPECT(argc >= 2 && sem_init(&finished, 0, 0) == 0)) {
     wait_for_permits("memory://");
-    wait_for_permits(argv[1]);
-    share(argv[1]);
+    for (int i = 1; i < argc; i++) {
+      wait_for_permits(argv[i]);
+      share(argv[i]);
+    }
   }
   return expect_report(stdout, "smoke");
 }

@@ -1,6 +1,6 @@
 // Tests an installed npm package on any system, with nothing but Node.js: the vectors, waiting, stores and the CLI.
 //
-//   node smoke.mjs PROJECT [REDIS_URL]    PROJECT is a directory with node_modules/ratelimit-rs
+//   node smoke.mjs PROJECT [STORE_URL...]    PROJECT is a directory with node_modules/ratelimit-rs
 //
 // The cluster store always runs, because it needs no server. It needs the addon, so a fallback to WebAssembly fails.
 import assert from "node:assert/strict";
@@ -14,10 +14,11 @@ import { replay, replayQuotas } from "../../node/test/replay.mjs";
 // An emulated machine can take longer than the default deadline.
 const TIMEOUT_MS = 60_000;
 
-const [project, redisUrl] = process.argv.slice(2);
-assert.ok(project, "usage: node smoke.mjs PROJECT [REDIS_URL]");
+const [project, ...urls] = process.argv.slice(2);
+assert.ok(project, "usage: node smoke.mjs PROJECT [STORE_URL...]");
 const require = createRequire(join(resolve(project), "index.js"));
 const native = require("ratelimit-rs");
+const { concurrency } = require("ratelimit-rs/concurrency");
 
 function replayVectors(api) {
   const read = (name) => JSON.parse(readFileSync(new URL(`../vectors/${name}`, import.meta.url), "utf8"));
@@ -47,6 +48,9 @@ async function share(stores) {
   assert.deepEqual(decisions.filter(({ decidedBy = "store" }) => decidedBy !== "store"), []);
   assert.equal(decisions.filter(({ allowed }) => allowed).length, 50);
   await wait(open("sliding 1/50ms", "paced", stores[1]));
+  const [one, other] = stores.map((store) => concurrency(1, { name: `jobs-${run}`, store, deadlineMs: TIMEOUT_MS }));
+  await one.run("ada", () => assert.rejects(other.hold("ada"), native.RateLimited));
+  assert.equal(await other.run("ada", () => one.inFlight("ada"), { timeoutMs: TIMEOUT_MS }), 1);
 }
 
 async function shareInCluster() {
@@ -70,6 +74,7 @@ for (const [name, api] of [["addon", native], ["WebAssembly", require("ratelimit
   console.log(`${name}: ${steps} steps of the vectors, waiting`);
 }
 await shareInCluster();
-if (redisUrl) await share([redisUrl, redisUrl]);
+for (const url of urls) await share([url, url]);
 runCli();
-console.log(`Node.js ${process.versions.node} on ${process.platform} ${process.arch}: cluster${redisUrl ? ", Redis" : ""}, CLI`);
+const schemes = ["cluster", ...urls.map((url) => url.split(":")[0])];
+console.log(`Node.js ${process.versions.node} on ${process.platform} ${process.arch}: ${schemes.join(", ")}, CLI`);

@@ -1,4 +1,4 @@
-"""What the tests of all systems share: directories, commands, runtimes from conda-forge, and a Redis server."""
+"""What the tests of all systems share: directories, commands, runtimes from conda-forge, and servers."""
 
 import os
 import shlex
@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import postgres
 import redis_server
 
 HERE = Path(__file__).resolve().parent
@@ -51,10 +52,13 @@ def conda(platform: str, package: str) -> Path:
 
 
 @contextmanager
-def redis() -> Iterator[str]:
-    """Runs Redis on a free port, and yields its URL. Exits if the block has stored nothing in it."""
-    with redis_server.running() as server:
-        yield server.url
+def stores() -> Iterator[list[str]]:
+    """Runs Redis, and PostgreSQL with TLS, and yields their URLs. Exits if the block has stored nothing in one."""
+    with redis_server.running() as server, postgres.running() as database:
+        database.restart_with_tls("fsync=off")
+        yield [server.url, f"{database.url}?sslmode=require"]
+        if not int(database.sql("SELECT count(*) FROM ratelimit.records_v1")):
+            sys.exit("the program has stored no key in PostgreSQL")
         with socket.create_connection(("127.0.0.1", server.port)) as connection:
             connection.sendall(b"DBSIZE\r\n")
             if not int(connection.recv(64)[1:]):

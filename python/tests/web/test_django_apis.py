@@ -28,6 +28,7 @@ from ratelimit.web import RateLimit, exempt
 
 KINDS = ["api_view", "viewset", "action", "dispatch", "ninja", "async ninja", "paginated", "decorate_view", "router"]
 CATCH_ALL = {"EXCEPTION_HANDLER": lambda *_: Response(status=500)}
+needs_add_decorator = pytest.mark.skipif(not hasattr(Router, "add_decorator"), reason="needs Django Ninja 1.5")
 
 
 def urls_of(kind, decorator, work=list):
@@ -118,6 +119,7 @@ def listing(request):
     return []
 
 
+@needs_add_decorator
 def test_a_limited_router_is_not_reported_for_its_copy_in_a_test_client(caplog):
     api, router = NinjaAPI(urls_namespace="copied"), Router()
     router.get("/it")(listing)
@@ -128,6 +130,7 @@ def test_a_limited_router_is_not_reported_for_its_copy_in_a_test_client(caplog):
         assert passed(app, "/it") == 0
 
 
+@needs_add_decorator
 def test_a_urlconf_may_include_itself(caplog):
     api = NinjaAPI(urls_namespace="recursive")
     api.get("/it")(lambda request: [])
