@@ -152,8 +152,8 @@ pub trait Backend: Shared {
         None
     }
 
-    /// Returns a warning that the store has not returned yet. The driver calls it after each reply of a remote store,
-    /// and after the first one of a direct store.
+    /// Returns a warning that the store has not returned yet. The driver calls it until it returns `None`: after each
+    /// reply of a remote store, and at least after the first one of a direct store.
     fn take_warning(&self) -> Option<StoreWarning> {
         None
     }

@@ -1,7 +1,7 @@
 //! Cluster membership as a store for limiters.
 
 use crate::config::ClusterConfig;
-use crate::counts::ClusterCounts;
+use crate::counts::ClusterBackend;
 use crate::joined::Joined;
 use crate::net::lock;
 use crate::status::ClusterStatus;
@@ -151,7 +151,7 @@ impl Store for Cluster {
     }
 
     fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
-        ClusterCounts::open(self.clone(), name, policies, context)
+        ClusterBackend::open(self.clone(), name, policies, context)
     }
 
     fn describe(&self) -> String {

@@ -17,7 +17,7 @@ const UNKNOWN_POLICIES: &str =
     "the leader runs an older release, which has no calendar or stepped windows; upgrade all processes";
 
 #[derive(Clone, Debug)]
-pub(crate) struct ClusterCounts {
+pub(crate) struct ClusterBackend {
     cluster: Cluster,
     limit: Limit,
     /// The policies that identify the counters.
@@ -27,11 +27,11 @@ pub(crate) struct ClusterCounts {
     context: BackendContext,
 }
 
-impl ClusterCounts {
+impl ClusterBackend {
     pub(crate) fn open(cluster: Cluster, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
         let limit = Limit::new(name, policies);
         limit.records()?;
-        Ok(Arc::new(ClusterCounts { cluster, limit, original: policies.into(), limits: Vec::new(), context }))
+        Ok(Arc::new(ClusterBackend { cluster, limit, original: policies.into(), limits: Vec::new(), context }))
     }
 
     fn start(&self, operation: driver::Operation<KeyRef<'_>>, mut times: Times) -> Answer<driver::Reply> {
@@ -75,7 +75,7 @@ impl ClusterCounts {
     }
 }
 
-impl Backend for ClusterCounts {
+impl Backend for ClusterBackend {
     fn profile(&self) -> Profile {
         Profile::new(Capabilities::Remote, Transport::Connections)
     }
@@ -100,7 +100,7 @@ impl Backend for ClusterCounts {
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         let differs = *policies != *self.original;
         let limits = policies.iter().filter(|_| differs).map(|policy| policy.data().limit).collect();
-        Some(Arc::new(ClusterCounts { limits, ..self.clone() }))
+        Some(Arc::new(ClusterBackend { limits, ..self.clone() }))
     }
 
     fn can_release(&self, _key: KeyRef<'_>) -> bool {

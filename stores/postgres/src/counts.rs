@@ -25,7 +25,7 @@ use tokio::runtime::Handle;
 const LONG_LOG: u64 = 1_000;
 
 #[derive(Clone)]
-pub(crate) struct PostgresCounts {
+pub(crate) struct PostgresBackend {
     link: Arc<Link>,
     prefix: Arc<str>,
     rules: Arc<Rules>,
@@ -34,12 +34,12 @@ pub(crate) struct PostgresCounts {
     is_reviewed: Arc<AtomicBool>,
 }
 
-impl PostgresCounts {
+impl PostgresBackend {
     pub(crate) fn open(link: Arc<Link>, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
         let rules = Arc::new(Rules { records: Records::new(policies)?, wrong_clock: Arc::default() });
         let prefix = key::prefix(name, policies).into();
         let recorder = context.recorder(&link.url.to_string(), name, policies);
-        Ok(Arc::new(PostgresCounts { link, prefix, rules, context, recorder, is_reviewed: Arc::default() }))
+        Ok(Arc::new(PostgresBackend { link, prefix, rules, context, recorder, is_reviewed: Arc::default() }))
     }
 
     fn start(&self, query: Query<()>, key: Option<RowKey>, times: Times) -> Answer<Reply> {
@@ -87,7 +87,7 @@ impl PostgresCounts {
     }
 }
 
-impl Backend for PostgresCounts {
+impl Backend for PostgresBackend {
     fn profile(&self) -> Profile {
         // One batch runs while the next is queued.
         Profile { chunk_keys: 2 * crate::batch::MAX_KEYS, ..Profile::new(Capabilities::Remote, Transport::Connections) }
@@ -114,7 +114,7 @@ impl Backend for PostgresCounts {
         self.recorder.iter().for_each(|recorder| recorder.add_view(policies));
         let Rules { records, wrong_clock } = &*self.rules;
         let rules = Rules { records: records.with_policies(policies).ok()?, wrong_clock: Arc::clone(wrong_clock) };
-        Some(Arc::new(PostgresCounts { rules: Arc::new(rules), ..self.clone() }))
+        Some(Arc::new(PostgresBackend { rules: Arc::new(rules), ..self.clone() }))
     }
 
     fn health(&self, _: Option<KeyRef<'_>>) -> Arc<Health> {

@@ -28,7 +28,7 @@ mod tls;
 mod url;
 mod worker;
 
-use counts::PostgresCounts;
+use counts::PostgresBackend;
 use link::Link;
 use ratelimit_core::Policy;
 use ratelimit_shared::{BackendContext, Counts, OpenError, OpenedBackend, Store, built_in};
@@ -81,7 +81,7 @@ impl Store for Postgres {
     }
 
     fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
-        PostgresCounts::open(Arc::clone(&self.link), name, policies, context)
+        PostgresBackend::open(Arc::clone(&self.link), name, policies, context)
     }
 
     fn describe(&self) -> String {

@@ -16,14 +16,14 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 
 #[derive(Clone)]
-pub(crate) struct RedisCounts {
+pub(crate) struct RedisBackend {
     link: Arc<Link>,
     script: Arc<Script>,
     context: BackendContext,
     recorder: Option<Arc<Recorder>>,
 }
 
-impl RedisCounts {
+impl RedisBackend {
     /// A `hash_tag` such as `{a}` puts all keys into one cluster slot. Limiters have none.
     pub(crate) fn open(
         link: Arc<Link>,
@@ -36,7 +36,7 @@ impl RedisCounts {
         let mut script = Script::binary(name, policies);
         script.prefix = format!("{}{hash_tag}", script.prefix).into();
         let recorder = context.recorder(&link.address.to_string(), name, policies);
-        Ok(Arc::new(RedisCounts { link, script: Arc::new(script), context, recorder }))
+        Ok(Arc::new(RedisBackend { link, script: Arc::new(script), context, recorder }))
     }
 
     fn start(&self, query: Query<KeyRef<'_>>, times: Times) -> Answer<Reply> {
@@ -73,7 +73,7 @@ impl RedisCounts {
     }
 }
 
-impl Backend for RedisCounts {
+impl Backend for RedisBackend {
     fn profile(&self) -> Profile {
         Profile::new(Capabilities::Remote, Transport::Connections)
     }
@@ -95,7 +95,7 @@ impl Backend for RedisCounts {
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         self.recorder.iter().for_each(|recorder| recorder.add_view(policies));
-        Some(Arc::new(RedisCounts { script: Arc::new(self.script.with_policies(policies)), ..self.clone() }))
+        Some(Arc::new(RedisBackend { script: Arc::new(self.script.with_policies(policies)), ..self.clone() }))
     }
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {

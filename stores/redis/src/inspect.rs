@@ -7,7 +7,7 @@ pub use permissions::Permissions;
 
 use crate::Redis;
 use crate::address::{Address, Kind, Node};
-use crate::counts::RedisCounts;
+use crate::counts::RedisBackend;
 use crate::lookup::look_up;
 use futures_util::future::{join, join_all};
 use ratelimit_core::{Policy, Window};
@@ -120,7 +120,7 @@ impl Store for SlotStore {
     }
 
     fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
-        RedisCounts::open(self.redis.link.clone(), name, policies, &hash_tag(self.slot), context)
+        RedisBackend::open(self.redis.link.clone(), name, policies, &hash_tag(self.slot), context)
     }
 
     fn describe(&self) -> String {

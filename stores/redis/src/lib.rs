@@ -28,7 +28,7 @@ mod server;
 mod tls;
 
 use address::Address;
-use counts::RedisCounts;
+use counts::RedisBackend;
 use link::Link;
 use ratelimit_core::Policy;
 use ratelimit_shared::{BackendContext, Counts, OpenError, OpenedBackend, Store, built_in};
@@ -72,7 +72,7 @@ impl Store for Redis {
     }
 
     fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
-        RedisCounts::open(self.link.clone(), name, policies, "", context)
+        RedisBackend::open(self.link.clone(), name, policies, "", context)
     }
 
     fn describe(&self) -> String {

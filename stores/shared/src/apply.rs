@@ -2,7 +2,7 @@
 
 use crate::context::BackendContext;
 use crate::error::OpenError;
-use crate::store::{Answer, Counts, Store, StoreError};
+use crate::store::{Answer, Counts, OpenedBackend, Store, StoreError};
 use futures_util::TryFutureExt;
 use ratelimit_core::driver::{
     Backend, Capabilities, DEFAULT_DEADLINE_MS, Health, Operation, Query, Reply, Sent, Times,
@@ -18,7 +18,7 @@ use std::sync::Arc;
 #[doc(hidden)]
 pub trait Apply: fmt::Debug + Send + Sync {
     /// Returns the backend of a built-in store, so that a user's `Store` that delegates `open` keeps all its features.
-    fn backend(&self, _context: &BackendContext) -> Option<Arc<dyn Backend>> {
+    fn backend(&self, _context: &BackendContext) -> Option<OpenedBackend> {
         None
     }
 
@@ -121,8 +121,8 @@ struct BuiltIn {
 }
 
 impl Apply for BuiltIn {
-    fn backend(&self, context: &BackendContext) -> Option<Arc<dyn Backend>> {
-        self.store.open_backend(&self.name, &self.policies, context.clone()).ok()
+    fn backend(&self, context: &BackendContext) -> Option<OpenedBackend> {
+        Some(self.store.open_backend(&self.name, &self.policies, context.clone()))
     }
 
     fn is_increment_only(&self) -> bool {

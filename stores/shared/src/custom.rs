@@ -16,7 +16,7 @@ struct Custom {
 
 pub(crate) fn backend(counts: Arc<dyn Counts>, policies: &[Policy], context: BackendContext) -> OpenedBackend {
     if let Some(built_in) = counts.as_apply().and_then(|apply| apply.backend(&context)) {
-        return Ok(built_in);
+        return built_in;
     }
     match policies.iter().find(|policy| policy.window().is_coded()) {
         Some(policy) => Err(OpenError::Unsupported(format!(
@@ -30,9 +30,9 @@ pub(crate) fn backend(counts: Arc<dyn Counts>, policies: &[Policy], context: Bac
 impl Backend for Custom {
     fn profile(&self) -> Profile {
         let capabilities = if self.counts.only_counts() { Capabilities::OnlyCounts } else { Capabilities::Remote };
-        let has_quotas = self.counts.as_apply().is_some();
-        let transport = if has_quotas { Transport::Connections } else { Transport::Shards(1) };
-        Profile { has_quotas, has_usage: false, ..Profile::new(capabilities, transport) }
+        let is_applied = self.counts.as_apply().is_some();
+        let transport = if is_applied { Transport::Connections } else { Transport::Shards(1) };
+        Profile { has_quotas: is_applied, has_usage: false, ..Profile::new(capabilities, transport) }
     }
 
     fn describe(&self) -> String {
@@ -53,7 +53,7 @@ impl Backend for Custom {
     }
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
-        self.counts.as_apply().map(|apply| apply.health(key)).unwrap_or_default()
+        self.counts.health(key).unwrap_or_default()
     }
 
     fn executor(&self) -> &dyn Executor {

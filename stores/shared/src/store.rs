@@ -4,7 +4,7 @@ use crate::apply::Apply;
 use crate::context::BackendContext;
 use crate::error::OpenError;
 use futures_util::TryFutureExt;
-use ratelimit_core::driver::{Backend, Failure, Operation, Reply, Times};
+use ratelimit_core::driver::{Backend, Failure, Health, Operation, Reply, Times};
 use ratelimit_core::{Decision, KeyRef, Policy};
 use std::fmt;
 use std::future::Future;
@@ -68,10 +68,16 @@ pub trait Counts: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Returns the store behind an [`Applied`](crate::Applied), which also has views, charges and blocks.
+    /// Returns the store behind an [`Applied`](crate::Applied).
     #[doc(hidden)]
     fn as_apply(&self) -> Option<&dyn Apply> {
         None
+    }
+
+    /// Returns the health of the server that owns the key, if the store tracks it. Otherwise the limiter does.
+    #[doc(hidden)]
+    fn health(&self, key: Option<KeyRef<'_>>) -> Option<Arc<Health>> {
+        self.as_apply().map(|apply| apply.health(key))
     }
 
     /// Starts an operation. It is called from any thread, in the context of a tokio runtime.

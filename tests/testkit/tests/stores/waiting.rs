@@ -32,7 +32,7 @@ impl Apply for AtOnce<Arc<dyn Counts>> {
     }
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
-        self.0.as_apply().unwrap().health(key)
+        self.0.health(key).unwrap()
     }
 }
 
