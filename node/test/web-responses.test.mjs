@@ -35,6 +35,10 @@ for (const [name, limited] of Object.entries(LIMITED)) {
   });
 }
 
+test("a result that is no Response does not become an empty success", async () => {
+  await assert.rejects(rateLimit("1/day", { key })(() => ({ error: "no" }))(request()), TypeError);
+});
+
 test("digits in a limit and in its name are sent unchanged", async () => {
   const options = { key, name: '0"1', fields: "legacy", clock: new ManualClock(0) };
   const { headers } = await rateLimit("1234567890/minute", options)(() => new Response())(request());

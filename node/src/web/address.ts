@@ -6,6 +6,7 @@ import type { Warn } from "./warnings.js";
 
 /** The size of the address-to-key cache, which saves a call into the engine for repeat clients. */
 const KEPT = 10_000;
+const MAX_KEPT_LENGTH = 64;
 /** An IPv4 address without leading zeros is its own key, so it needs neither the engine nor the cache. */
 const CANONICAL_IPV4 = /^(?:(?:25[0-5]|(?:2[0-4]|1\d|[1-9]|)\d)(?:\.(?!$)|$)){4}$/;
 
@@ -59,7 +60,8 @@ export class Addresses {
     if (key === undefined) {
       key = client(this.#client, address, []).key;
       if (this.#kept.size >= KEPT) this.#kept.clear();
-      this.#kept.set(address, key);
+      // A substring would keep its whole header alive, so the cache gets a copy.
+      if (address.length <= MAX_KEPT_LENGTH) this.#kept.set([...address].join(""), key);
     }
     return key;
   }

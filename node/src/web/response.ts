@@ -45,11 +45,12 @@ export function joined(headers: Headers, fields: readonly Header[]): Header[] {
 /** Returns a response with the headers added. It is a copy, because a handler may return one object to many clients. */
 export function withHeaders(response: Response, fields: readonly Header[]): Response {
   if (fields.length === 0) return response;
+  const all = joined(response.headers, fields);
   try {
     // A protocol upgrade cannot be copied, and belongs to one connection.
     const own = response.status < 200 ? response : copyOf(response);
     const { headers } = own;
-    for (const [name, value] of joined(headers, fields)) headers.set(name, value);
+    for (const [name, value] of all) headers.set(name, value);
     return own;
   } catch {
     // The upgrade's headers are immutable, or the body is already being read.

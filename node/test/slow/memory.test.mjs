@@ -174,3 +174,17 @@ for (const [policies, mostBytes] of [["100/hour", 16e6], ["5/second; 1000/day", 
     assert.ok(bytes > mostBytes / 4 && bytes <= mostBytes, `${bytes} bytes`);
   });
 }
+
+test("the cache of client addresses does not keep the headers that they came from", async () => {
+  const program = `
+    const { ipKeyGenerator } = require("ratelimit-rs/express");
+    for (let client = 0; client < 5000; client++) {
+      const header = "2001:db8:1234::" + client + ",".padEnd(15_000, "x");
+      ipKeyGenerator(header.split(",")[0]), ipKeyGenerator(header);
+    }
+    gc();
+    console.log(String(process.memoryUsage().heapUsed));
+  `;
+  const { stdout } = await run(process.execPath, ["--expose-gc", "--eval", program], { cwd: import.meta.dirname });
+  assert.ok(Number(stdout) < 20e6, `${stdout} bytes`);
+});
