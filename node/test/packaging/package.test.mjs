@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { build as esbuild } from "esbuild";
 import { execFile } from "node:child_process";
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
@@ -39,6 +39,13 @@ test("import and require, by name and by default, give the same classes", async 
     assert.equal(stdout, SAID, program);
     assert.equal(stderr, "", `${program} warns of nothing`);
   }
+});
+
+test("an import does not make Node.js scan the bundle for exports", () => {
+  const entry = new URL(import.meta.resolve("ratelimit-rs"));
+  const scanned = readFileSync(new URL(/from "(.*)"/.exec(readFileSync(entry, "utf8"))[1], entry), "utf8");
+  assert.ok(scanned.length < 1000, `${scanned.length} bytes`);
+  assert.doesNotMatch(scanned, /exports =.*require/);
 });
 
 test("the archive of make npm leaves optional dependencies alone, and npm ci installs it again", async () => {
