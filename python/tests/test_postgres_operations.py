@@ -127,14 +127,15 @@ def occupied(server, pooler_url):
 
 
 @contextmanager
-def slow_logins(url, seconds):
-    """Yields the URL of a proxy that delays the start of each connection."""
+def slow_logins(url, seconds, reply_delay_s=lambda: 0):
+    """Yields the URL of a proxy that delays the start of each connection, and its replies."""
     port = urlsplit(url).port
 
     def relay(client, *_):
         time.sleep(seconds)
         with suppress(OSError), socket.create_connection(("127.0.0.1", port)) as server:
             while data := (ready := select.select([client, server], [], [])[0][0]).recv(65536):
+                time.sleep(reply_delay_s() if ready is server else 0)
                 (server if ready is client else client).sendall(data)
 
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), relay) as proxy:
@@ -154,6 +155,19 @@ def test_a_full_pooler_with_a_slow_login_keeps_the_limit(postgres):
             for limits in connected, fresh:
                 assert (counted(limits), limits.stats().failed) == (["local"] * 3, 0)
         fresh.ready(PATIENCE_S)
+
+
+def test_a_round_trip_that_outlasts_the_locks_keeps_the_limit_after_the_first_reply(postgres):
+    delay_s = 0
+    with slow_logins(postgres.url, 0, lambda: delay_s) as slow:
+        limits = limiter(slow)
+        limits.ready(PATIENCE_S)
+        limits.check("bob")
+        delay_s = 1.2
+        limits.check("bob")
+        time.sleep(1)
+        assert [limits.check(key).decided_by for key in "ab"] == ["local"] * 2
+        delay_s = 0
 
 
 def test_closing_the_last_limiter_disconnects_and_a_later_check_reconnects():

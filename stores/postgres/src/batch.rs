@@ -129,17 +129,18 @@ impl Batch {
         }
         let write = sql::write(&changed) + &String::from_iter(entries);
 
-        let writes = !write.is_empty();
+        let (writes, held_ms) = (!write.is_empty(), now_ms() - began_ms);
+        // The server ends a session that holds its locks for too long, and its reason can be lost with the connection.
+        let explain = |error: io::Error| match classify(&error) {
+            Failure::Error(_) if held_ms >= HOLD_MS => with_code("25P03", "this process held its locks for too long"),
+            _ => error,
+        };
+        // Its calls then get no late reply, from which the driver would learn that the server is only slow.
+        if held_ms >= HOLD_MS {
+            context.health.measured(held_ms, self.deadline_ms, now_ms());
+        }
         if writes {
-            let held_ms = now_ms() - began_ms;
             self.may_have_written = true;
-            // The server ends a session that holds its locks for too long, and its reason can be lost with the connection.
-            let explain = |error: io::Error| match classify(&error) {
-                Failure::Error(_) if held_ms >= HOLD_MS => {
-                    with_code("25P03", "this process held its locks for too long")
-                }
-                _ => error,
-            };
             connection.query(&(write + "COMMIT")).await.map_err(explain)?;
         }
         let is_recorded = clocks_agree(server_ms);
@@ -147,7 +148,7 @@ impl Batch {
             call.end_recording(is_recorded);
             call.end(result);
         }
-        if writes { Ok(()) } else { connection.query("COMMIT").await.map(drop) }
+        if writes { Ok(()) } else { connection.query("COMMIT").await.map(drop).map_err(explain) }
     }
 
     /// Deletes expired rows in a transaction of its own. Returns whether there may be more.
