@@ -80,7 +80,9 @@ fn memory_comes_back_when_it_was_not_needed_for_two_sweeps() {
         let full = live_bytes() - before;
         let (once, twice) = (held_after(10_000), held_after(20_000));
         println!("{full} bytes full, {once} after a sweep, {twice} after another: {length} bytes, {policy}");
-        assert!(once > full / 2 && twice < full / 50, "{once} and {twice} bytes of {full} stayed");
+        // Without `std` the rows are freed at once, and only the buckets stay.
+        let buckets = if cfg!(feature = "std") { full / 2 } else { 50_000 * 8 };
+        assert!(once > buckets && twice < full / 50, "{once} and {twice} bytes of {full} stayed");
     }
 }
 

@@ -36,7 +36,9 @@ fn a_sweep_falls_due_once_the_longest_period_is_over_and_at_least_once_a_minute(
 /// bucket. For a sliding window also twice as many grants of 12 bytes as it can have: 65 above its limit.
 #[test]
 fn the_most_that_a_key_takes_is_its_row_and_its_longest_logs() {
-    let row = |state: u64| ((8 + state + 64 + 1) * 128).div_ceil(49);
+    let buckets = |bytes: u64| ((bytes + 1) * 128).div_ceil(49);
+    // Without `std` a bucket holds a pointer, and the allocator adds 16 bytes to the row.
+    let row = |state: u64| if cfg!(feature = "std") { buckets(72 + state) } else { buckets(8) + 72 + state + 16 };
     let log = |grants: u64| (2 * grants).max(8) * 12;
     // Without `std` there are two kinds of rows: for one policy and for up to four, of any kind.
     let [counter, sliding_state, two_counters, two] =
