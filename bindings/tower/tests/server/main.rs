@@ -7,6 +7,7 @@ mod lockouts;
 mod nesting;
 mod no_logger;
 mod outcomes;
+#[cfg(feature = "shared")]
 mod recipes;
 mod servers;
 mod shared;

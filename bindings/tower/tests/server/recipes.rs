@@ -2,12 +2,10 @@
 
 use crate::world;
 use axum::Router;
-use axum::routing::{get, post};
+use axum::routing::post;
 use http::request::Builder;
 use http::{Request, StatusCode};
-use ratelimit_core::http::{ClientOptions, TermsOptions, TrustedProxies};
-use ratelimit_core::{Error, Limiter};
-use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
+use ratelimit_tower::{ClientOptions, KeyFrom, OpenError, Options, RateLimitLayer, TrustedProxies};
 use tower_service::Service;
 
 async fn status(app: &Router, request: Builder, body: &str) -> u16 {
@@ -26,26 +24,18 @@ async fn limits_to_100_a_minute(app: &Router) -> bool {
 }
 
 #[tokio::test]
-async fn the_site_and_failed_logins_are_limited() -> Result<(), Error> {
-    let limited = |policy: &str, name: &str| -> Result<Limited, Error> {
-        let options = TermsOptions { names: vec![name.to_owned()], ..TermsOptions::default() };
-        Limited::new(policy.parse::<Limiter>()?, &options)
-    };
-    // There is one proxy in front of the server.
-    let clients = ClientOptions { trusted_proxies: TrustedProxies::Hops(1), ..ClientOptions::default() };
-    let by_ip = KeyFrom::ip(&clients)?;
+async fn the_site_and_failed_logins_are_limited() -> Result<(), OpenError> {
+    let by_ip = KeyFrom::ip(&ClientOptions { trusted_proxies: TrustedProxies::Hops(1), ..ClientOptions::default() })?;
+    let open = |name, limit| Options::new().name(name).address("memory://").open_str(limit);
 
-    let site = RateLimitLayer::new(limited("100/minute", "site")?, by_ip.clone());
-    // Only failed logins count.
-    let logins = RateLimitLayer::new(limited("sliding 5/hour", "login")?, by_ip).refund_if(|status| status == 204);
+    let site = RateLimitLayer::from_handle(open("site", "100/minute")?, by_ip.clone())?;
+    let logins =
+        RateLimitLayer::from_handle(open("login", "sliding 5/hour")?, by_ip)?.refund_if(|status| status == 204); // Only failed logins count.
     let log_in = async |password: String| match password.as_str() {
         "sesame" => StatusCode::NO_CONTENT,
         _ => StatusCode::UNAUTHORIZED,
     };
-    let app: Router = Router::new()
-        .route("/login", post(log_in).route_layer(logins))
-        .route("/", get(|| async { "hello" }))
-        .layer(site);
+    let app: Router = Router::new().route("/login", post(log_in).route_layer(logins)).layer(site);
 
     for (password, expected, times) in [("sesame", 204, 6), ("barley", 401, 5), ("sesame", 429, 1)] {
         for _ in 0..times {

@@ -90,7 +90,7 @@ async fn a_block_reaches_the_leader_through_a_third_process() {
     let _ = between.decide("ada".as_key(), None, 1, false).await.unwrap();
     let follower = open(&hidden(1), "sliding 5/hour");
     assert!(follower.apply(block("bob"), times).await.unwrap().decision().blocked);
-    let backend = follower.as_apply().unwrap().backend(&Default::default()).unwrap();
+    let backend = follower.as_apply().unwrap().backend(&Default::default()).unwrap().unwrap();
     assert!(backend.can_release("bob".as_key()));
 }
 

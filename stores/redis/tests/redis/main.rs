@@ -50,7 +50,7 @@ fn open(url: &str, name: &str, limit: &str) -> Arc<dyn Counts> {
 
 /// Queues a check of the key "ada" under other limits.
 fn check_view(counts: &Arc<dyn Counts>, limit: &str, at_ms: Option<u64>) -> impl Future<Output = Decision> + use<> {
-    let backend = counts.as_apply().unwrap().backend(&Default::default()).unwrap();
+    let backend = counts.as_apply().unwrap().backend(&Default::default()).unwrap().unwrap();
     let check = Query::Apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: true });
     let times = Times { at_ms, deadline_ms: 1_000, send_until_ms: u64::MAX };
     let Sent::Later(reply) = backend.with_policies(&policies(limit)).unwrap().send(check, times) else {
