@@ -15,6 +15,8 @@ BARS = {
     "Express: whole request": ("requests", "Express", "express-rate-limit"),
     "Fastify: whole request": ("requests", "Fastify", "@fastify/rate-limit"),
     "axum: whole request": ("requests", "axum", "tower_governor"),
+    "Worker: whole request": ("edge", "Hono, whole request", "hono-rate-limiter"),
+    "Worker: cold start": ("edge", "Hono, cold start", "hono-rate-limiter"),
     "Redis: server CPU": ("redis", "fixed window", "rate-limiter-flexible"),
     "PostgreSQL: 64 in flight": ("postgres", "5,000 keys", "rate-limiter-flexible"),
     "PostgreSQL: sequential": ("postgres", "5,000 keys, sequential", "rate-limiter-flexible"),
@@ -27,7 +29,7 @@ def draw(text: str, picture: Path) -> None:
     # The tests read BARS without matplotlib.
     from matplotlib import pyplot
 
-    ratios = [figures(text, *row)[2] for row in BARS.values()]
+    ratios = [figures(text, *row)[0] for row in BARS.values()]
     values = list(map(float, ratios))
     colors = dict.fromkeys(["text.color", "axes.labelcolor", "xtick.color", "ytick.color"], TEXT)
     pyplot.style.use({**colors, "font.size": 11, "svg.hashsalt": "ratelimit"})

@@ -75,6 +75,7 @@ PARTS = {
             f"{RUST} speed",
             f"{RUST} memory",
             'LD_LIBRARY_PATH="$RATELIMIT_PREFIX/lib" "$BENCH/check-go"',
+            "python benches/start.py",
         ],
         "build-wheel build-npm build-go",
         "Python limits Node.js rate-limiter-flexible Rust governor Go",
@@ -96,7 +97,11 @@ PARTS = {
     "redis": Part([f'{STORES} redis-server "$REDIS_SOCKET_URL"'], "build-npm", "Redis ioredis redis-gcra"),
     "postgres": Part([f'{STORES} postgres "$POSTGRES_URL"'], "build-npm", "PostgreSQL pg"),
     "concurrency": Part(['node node/test/bench-concurrency.mjs "$REDIS_URL"'], "build-npm", "Redis redis-semaphore"),
-    "edge": Part(["cd node/test/runtimes; node bench-size.mjs"], "build-npm build-runtimes", "esbuild miniflare"),
+    "edge": Part(
+        ["cd node/test/runtimes; node bench-edge.mjs"],
+        "build-npm build-runtimes",
+        "esbuild miniflare hono-rate-limiter @upstash/ratelimit",
+    ),
 }
 
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import median, quantiles
 
-HEAD = "| what | beside | ours | theirs | ratio |\n|---|---|--:|--:|--:|"
+HEAD = "| what | beside | ratio | ours | theirs |\n|---|---|--:|--:|--:|"
 UNITS = {
     "s": [(1.0, " s"), (1e-3, " ms"), (1e-6, " µs"), (1e-9, " ns")],
     "/s": [(1.0, "/s")],
@@ -33,6 +33,7 @@ HEADLINES = {
     "a token bucket in memory, Rust": ("memory", "Rust, token bucket", "governor"),
     "a whole FastAPI request": ("requests", "FastAPI", "slowapi"),
     "a whole Fastify request": ("requests", "Fastify", "@fastify/rate-limit"),
+    "a cold start of a Hono worker": ("edge", "Hono, cold start", "hono-rate-limiter"),
     "a check in the Redis server": ("redis", "fixed window", "rate-limiter-flexible"),
 }
 
@@ -58,25 +59,25 @@ class Row:
         series = [*zip(*self.rounds, strict=True), [each[0] / each[-1] for each in self.rounds]]
         return max(upper / lower for lower, _, upper in (quantiles(each, method="inclusive") for each in series))
 
-    def line(self) -> str:
-        # The ratio comes from the rounded figures, so that a reader who divides them gets the same.
-        ours, *theirs = (float(f"{median(side):.3g}") for side in zip(*self.rounds, strict=True))
-        start = f"| {self.what} | {self.beside} | {amount(ours, self.unit)} |"
-        if not theirs:
-            return f"{start} | |".replace("|  |", "| |")
-        return f"{start} {amount(theirs[0], self.unit)} | {ratio(ours / theirs[0])} |"
+    def line(self, has_figures: bool = True) -> str:
+        sides = [median(side) for side in zip(*self.rounds, strict=True)]
+        amounts = [amount(value, self.unit) for value in sides] if has_figures else []
+        cells = [self.what, self.beside, ratio(sides[0] / sides[1]) if self.beside else "", *amounts, "", ""]
+        return "|" + "".join(f" {cell} |" if cell else " |" for cell in cells[:5])
 
     def __str__(self) -> str:
         return f'"{self.what}" beside {self.beside}' if self.beside else f'"{self.what}"'
 
 
 def amount(value: float, unit: str) -> str:
+    # A third digit of a time would change with every run.
+    value = float(f"{value:.{3 if unit == 'B' else 2}g}")
     size, name = next((each for each in UNITS[unit] if value >= each[0]), UNITS[unit][-1])
     return f"{value / size:,.9g}{name}"
 
 
 def ratio(value: float) -> str:
-    return f"{value:.2g}" if value < 0.1 else f"{value:.2f}" if value < 10 else f"{value:.0f}"
+    return f"{value:#.2g}" if value < 9.95 else f"{value:.0f}"
 
 
 def parse(output: str) -> dict[str, Row]:
@@ -111,8 +112,10 @@ def steady_rows(run: Callable[[str], str]) -> list[Row]:
     raise NoisyError(f"after {ATTEMPTS} attempts, {reason}. Measure on an idle machine")
 
 
-def table(rows: Iterable[Row]) -> str:
-    return "\n".join([HEAD, *(row.line() for row in rows)])
+def table(rows: list[Row]) -> str:
+    """Gives figures only for the first comparison of each subject, because the machine's speed drifts between rows."""
+    first = {row.what: row for row in reversed(rows)}
+    return "\n".join([HEAD, *(row.line(row is first[row.what]) for row in rows)])
 
 
 def find(text: str, part: str) -> re.Match[str]:
@@ -123,7 +126,7 @@ def find(text: str, part: str) -> re.Match[str]:
 
 
 def figures(text: str, part: str, what: str, beside: str) -> list[str]:
-    """Returns ours, theirs and the ratio, as the page states them."""
+    """Returns the ratio, ours and theirs, as the page states them."""
     for line in find(text, part)[0].splitlines():
         if line.startswith(f"| {what} | {beside} |"):
             return [cell.strip() for cell in line.split("|")[3:6]]
@@ -132,10 +135,10 @@ def figures(text: str, part: str, what: str, beside: str) -> list[str]:
 
 def headlines(text: str) -> str:
     """Returns the README's table for a page, with the machines of the parts that it quotes."""
-    lines, machines = ["| time of | this library | for comparison |", "|---|--:|---|"], []
+    lines, machines = ["| time of | compared with | ratio (lower is better) | our time |", "|---|---|--:|--:|"], []
     for label, (part, what, beside) in HEADLINES.items():
-        ours, theirs, _ = figures(text, part, what, beside)
-        lines.append(f"| {label} | {ours} | {beside}: {theirs} |")
+        quotient, ours, _ = figures(text, part, what, beside)
+        lines.append(f"| {label} | {beside} | {quotient} | {ours} |")
         caption = find(text, part)[0].strip().splitlines()[-1]
         machines.append(caption.partition(": ")[0])
     return "\n".join([*lines, "", f"Measured on {' and '.join(dict.fromkeys(machines))}."])

@@ -8,13 +8,13 @@ bench: ## Run all comparisons. Needs Linux and an idle machine
 bench-build: ## Only build what they need
 	@$(MEASURE) --build
 
-bench-memory: ## A check in memory, in each language
+bench-memory: ## A check in memory and start-up time, in each language
 bench-requests: ## A whole request through middleware
 bench-stores: ## Latency and throughput of the file store, a cluster and Redis
 bench-redis: ## The Redis server's CPU time
 bench-postgres: ## The PostgreSQL store
 bench-concurrency: ## Acquire and release in a concurrency limit
-bench-edge: ## The size and cold start of a worker
+bench-edge: ## The size, cold start and request time of a worker
 
 bench-%:
 	@$(MEASURE) $*

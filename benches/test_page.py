@@ -54,22 +54,26 @@ class Rows(unittest.TestCase):
     def test_a_ratio_is_the_quotient_of_the_two_figures(self) -> None:
         # The median of the rounds' ratios is 1.00.
         output = rounds("x", [100, 100, 120, 120, 120], [100, 100, 100, 120, 120])
-        self.assertEqual(Program(output).lines(), ["| x | peer | 120 s | 100 s | 1.20 |"])
+        self.assertEqual(Program(output).lines(), ["| x | peer | 1.2 | 120 s | 100 s |"])
 
-    def test_figures_have_three_digits_and_a_unit(self) -> None:
+    def test_times_have_two_digits_and_sizes_three(self) -> None:
         output = "x\ty\ts\t9.999e-7\t4e-5\nrate\t\t/s\t1234567\t\n" * 5 + "size\t\tB\t71234\t\n"
-        lines = ["| x | y | 1 µs | 40 µs | 0.025 |", "| rate | | 1,230,000/s | | |", "| size | | 71.2 kB | | |"]
+        lines = ["| x | y | 0.025 | 1 µs | 40 µs |", "| rate | | | 1,200,000/s | |", "| size | | | 71.2 kB | |"]
         self.assertEqual(Program(output).lines(), lines)
 
+    def test_a_subject_shows_its_time_once(self) -> None:
+        rows = page.parse("x\ta\ts\t1\t2\nx\tb\ts\t3\t2").values()
+        self.assertEqual(page.table([*rows]), f"{page.HEAD}\n| x | a | 0.50 | 1 s | 2 s |\n| x | b | 1.5 | | |")
+
     def test_quartiles_may_differ_by_a_quarter_and_outliers_by_more(self) -> None:
-        self.assertEqual(Program(rounds("x", STEADY)).lines(), ["| x | peer | 110 s | 100 s | 1.10 |"])
+        self.assertEqual(Program(rounds("x", STEADY)).lines(), ["| x | peer | 1.1 | 110 s | 100 s |"])
 
     def test_noise_in_either_figure_or_in_the_ratio_rejects_a_row(self) -> None:
         rising = [100, 100, 110, 120, 120]
         for sides in [(NOISY, FLAT), (FLAT, NOISY), (NOISY, NOISY), (rising, rising[::-1])]:
             with self.subTest(sides):
                 program = Program(rounds("x", *sides), rounds("x", FLAT))
-                self.assertEqual(program.lines(), ["| x | peer | 100 s | 100 s | 1.00 |"])
+                self.assertEqual(program.lines(), ["| x | peer | 1.0 | 100 s | 100 s |"])
 
     def test_only_rejected_rows_are_measured_again_and_keep_their_place(self) -> None:
         program = Program(
@@ -78,7 +82,7 @@ class Rows(unittest.TestCase):
             rounds("a", [1] * 5),
         )
         self.assertEqual(
-            [line[:16] for line in program.lines()], [f"| {x} | peer | {n} s" for x, n in ["a1", "b2", "c3"]]
+            [line[:17] for line in program.lines()], [f"| {x} | peer | 0.0{n}" for x, n in ["a1", "b2", "c3"]]
         )
         self.assertEqual(program.asked, ["", "a\tpeer\nc\tpeer", "a\tpeer"])
 
@@ -91,10 +95,10 @@ class Rows(unittest.TestCase):
 
 class Page(unittest.TestCase):
     def test_a_part_rewrites_only_its_table(self) -> None:
-        new = TEXT.replace("old\n", f"\n{page.HEAD}\n| check | peer | 30 ns | 20 ns | 1.50 |\n\nMachine.\n\n")
+        new = TEXT.replace("old\n", f"\n{page.HEAD}\n| check | peer | 1.5 | 30 ns | 20 ns |\n\nMachine.\n\n")
         self.assertEqual(update({"a": GOOD}), (new, []))
         self.assertEqual(update({"a": GOOD}, new), (new, []))
-        self.assertEqual(page.figures(new, "a", "check", "peer"), ["30 ns", "20 ns", "1.50"])
+        self.assertEqual(page.figures(new, "a", "check", "peer"), ["1.5", "30 ns", "20 ns"])
 
     def test_a_failed_part_keeps_its_table_and_the_next_one_runs(self) -> None:
         wrong = [f"x\ty\t{rest}\n" * 5 for rest in ("s\tnan\t1", "s\t1\t0", "s\t-1\t1", "s\t1\t", "h\t1\t1")]
@@ -116,7 +120,7 @@ class Page(unittest.TestCase):
     def test_the_chart_shows_the_ratios_of_the_page(self) -> None:
         picture = (HERE.parent / "docs/performance.svg").read_text(encoding="utf-8")
         shown = re.findall(r"<!-- ([\d.]+) \N{MULTIPLICATION SIGN}", picture)
-        self.assertEqual(shown, [page.figures(PAGE, *row)[2] for row in chart.BARS.values()])
+        self.assertEqual(shown, [page.figures(PAGE, *row)[0] for row in chart.BARS.values()])
 
     def test_the_readme_has_the_figures_and_the_machine_of_the_page(self) -> None:
         readme = (HERE.parent / "README.md").read_text(encoding="utf-8")
