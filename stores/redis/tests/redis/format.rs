@@ -120,7 +120,7 @@ async fn appended_grants_move_to_a_chunk_after_32() {
     let length = "EVAL \"return redis.call('HSTRLEN', redis.call('KEYS', 'rl1:login:*')[1], '0')\" 0";
     // The two grants of each millisecond are one entry.
     for entry in (0..80).map(|index| index / 2) {
-        counts.decide("ada".as_key(), Some(START_MS + entry), 1, true).await.unwrap();
+        assert!(counts.decide("ada".as_key(), Some(START_MS + entry), 1, true).await.unwrap().is_allowed());
         assert_eq!(server.run(length), format!(":{}", 14 + 11 * (entry % 32 + 1)));
     }
 }
