@@ -118,7 +118,13 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     const limiter = shared("2/366d", options(store, { deadlineMs: 20 }));
     await limiter.check("eve");
     isBusy = true;
-    const all = await Promise.all(["ada", "ada", "ada", "eve", "other"].map((key) => limiter.check(key)));
+    // Deadlines are whole milliseconds, so checks that start closer together can time out in any order.
+    const [other, ...hanging] = ["other", "ada", "ada", "ada", "eve"].map((key) => {
+      const decision = limiter.check(key);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
+      return decision;
+    });
+    const all = await Promise.all([...hanging, other]);
     const expected = ["allowed local", "allowed local", "denied local", "denied store", "denied undefined"];
     assert.deepEqual(all.map(({ kind, decidedBy }) => `${kind} ${decidedBy}`), expected);
     assert.deepEqual([limiter.stats().busy, limiter.stats().failed], [4, 0]);
