@@ -8,7 +8,7 @@ bench: ## Run all comparisons. Needs Linux and an idle machine
 bench-build: ## Only build what they need
 	@$(MEASURE) --build
 
-bench-memory: ## A check in memory and start-up time, in each language
+bench-memory: ## A check in memory in each language, and start-up time
 bench-requests: ## A whole request through middleware
 bench-stores: ## Latency and throughput of the file store, a cluster and Redis
 bench-redis: ## The Redis server's CPU time

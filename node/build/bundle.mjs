@@ -200,7 +200,8 @@ async function code() {
   // Both import and require use the same file, so that there is only one class Limiter.
   const exported = [`export const { ${named} } = ratelimit;`, "export default ratelimit.Limiter;"];
   // Node.js scans an imported CommonJS file for its exports, which takes longer than loading it. It would also follow
-  // `module.exports = require(…)`, but it does not follow a variable. The copy has no `__esModule`, which misleads Rollup.
+  // `module.exports = require(…)`, but it does not follow a variable. The spread drops `__esModule`, because with
+  // that flag Rollup would import only the default export.
   writeFileSync(join(dist, "node-imported.cjs"), 'const all = { ...require("./node.cjs") };\nmodule.exports = all;\n');
   const lines = ['import ratelimit from "./node-imported.cjs";', ...exported];
   writeFileSync(join(dist, "node.mjs"), [...lines, ""].join("\n"));

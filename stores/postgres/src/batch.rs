@@ -135,7 +135,7 @@ impl Batch {
             Failure::Error(_) if held_ms >= HOLD_MS => with_code("25P03", "this process held its locks for too long"),
             _ => error,
         };
-        // Its calls then get no late reply, from which the driver would learn that the server is only slow.
+        // Such a batch fails, so report its latency here. Otherwise a slow server would count as down.
         if held_ms >= HOLD_MS {
             context.health.measured(held_ms, self.deadline_ms, now_ms());
         }
