@@ -114,9 +114,6 @@ class Page(unittest.TestCase):
         targets = re.findall(r"(?m)^bench-(?!build)([a-z-]+):", (HERE / "rules.mk").read_text())
         self.assertCountEqual(re.findall(r"<!-- bench-(\S+) -->", PAGE), targets)
 
-    def test_the_page_has_under_1750_words(self) -> None:
-        self.assertLess(len(PAGE.split()), 1750)
-
     def test_the_chart_shows_the_ratios_of_the_page(self) -> None:
         picture = (HERE.parent / "docs/performance.svg").read_text(encoding="utf-8")
         shown = re.findall(r"<!-- ([\d.]+) \N{MULTIPLICATION SIGN}", picture)

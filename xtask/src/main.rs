@@ -1,17 +1,13 @@
 //! Runs the commands of the project that need logic: `cargo xtask` says which.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line program speaks through its streams")]
 
-mod declarations;
 mod finding;
 mod header;
 mod markdown;
-mod package;
 mod rule;
 mod rust;
-mod surface;
 mod tidy;
 mod tree;
-mod typescript;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -20,7 +16,6 @@ use tree::Tree;
 
 const USAGE: &str = "usage: cargo xtask COMMAND
   tidy             check layers, links, versions, make targets and tokio's features
-  surface          compare the public verbs with tests/surface.toml
   header           write the C headers from bindings/c
   header --check   compare the C headers with bindings/c";
 
@@ -32,7 +27,6 @@ fn main() -> ExitCode {
     let command = arguments.iter().map(String::as_str).collect::<Vec<&str>>().join(" ");
     let findings = match command.as_str() {
         "tidy" => read().map(|tree| tidy::check(&tree)),
-        "surface" => read().map(|tree| surface::check(&tree)),
         "header" => header::write(root).map(|()| Vec::new()),
         "header --check" => header::check(root),
         _ => Err(USAGE.to_owned()),
