@@ -38,7 +38,8 @@ fn root_version(text: &str) -> Option<String> {
     Some(manifest.get("workspace")?.get("package")?.get("version")?.as_str()?.to_owned())
 }
 
-/// A member takes its version from the workspace; a dependency inside the workspace asks for that one.
+/// A member takes its version from the workspace. The crates pin each other with `=`, because they use each other's
+/// hidden items, which may change in any version.
 fn check_manifest(file: &SourceFile, manifest: &toml::Table, version: &str) -> Vec<Finding> {
     let mut found = Vec::new();
     if let Some(own) = manifest.get("package").and_then(|package| package.get("version")) {
@@ -53,12 +54,11 @@ fn check_manifest(file: &SourceFile, manifest: &toml::Table, version: &str) -> V
         ["dependencies", "dev-dependencies", "build-dependencies"].into_iter().filter_map(|kind| manifest.get(kind));
     for (name, dependency) in shared.into_iter().chain(own).filter_map(toml::Value::as_table).flatten() {
         let asked = dependency.get("version").and_then(toml::Value::as_str);
-        if dependency.get("path").is_some() && asked.is_some_and(|asked| asked.trim_start_matches('=') != version) {
-            found.push(Finding::new(
-                &file.path,
-                0,
-                format!("{name} is asked for as {asked:?}, the project is {version}"),
-            ));
+        if let Some(asked) = asked
+            && dependency.get("path").is_some()
+            && asked != format!("={version}")
+        {
+            found.push(Finding::new(&file.path, 0, format!("{name} has the version {asked}, must be ={version}")));
         }
     }
     found
@@ -97,10 +97,11 @@ mod tests {
     }
 
     #[test]
-    fn a_dependency_in_the_workspace_on_another_version_is_found() {
+    fn a_dependency_in_the_workspace_that_is_not_pinned_to_the_version_is_found() {
         let asks = |version: &str| format!("[dependencies]\nx = {{ path = \"../x\", version = \"{version}\" }}\n");
-        assert_eq!(with("cli/Cargo.toml", &asks("1.2.2")), 1);
-        assert_eq!(with("cli/Cargo.toml", &asks("1.2.3")), 0);
+        assert_eq!(with("cli/Cargo.toml", &asks("=1.2.2")), 1);
+        assert_eq!(with("cli/Cargo.toml", &asks("1.2.3")), 1);
+        assert_eq!(with("cli/Cargo.toml", &asks("=1.2.3")), 0);
         assert_eq!(with("cli/Cargo.toml", "[dependencies]\nsha2 = \"0.11\"\n"), 0);
     }
 
