@@ -393,7 +393,8 @@ PACKAGES = {
         venv("oldest", "python/requirements-oldest.txt")
         + f'BIN="$CARGO_TARGET_DIR/python/oldest/bin"; {INSTALL_WHEEL}\n'
         + pytest(
-            "-W ignore tests/web/test_{concurrency_limits,defaults,django_apis,flask_factories,groups}.py "
+            "-W ignore tests/web/test_{concurrency_limits,groups}.py "
+            "tests/web/routes/test_{defaults,django_apis,flask_factories}.py "
             # An old FastAPI needs the middleware for a concurrency limit.
             "tests/web/test_methods_and_reset.py -k 'not holds_its_place[False]'"
         ),

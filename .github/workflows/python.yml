@@ -107,7 +107,7 @@ jobs:
         working-directory: python
       - run: |
           pip install --no-index --no-deps dist/*.whl
-          pytest tests --all --ignore tests/test_installation.py --ignore tests/test_older.py
+          pytest tests --all --ignore tests/package/test_installation.py --ignore tests/test_older.py
         working-directory: python
 
   sdist:

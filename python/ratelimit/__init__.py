@@ -20,7 +20,11 @@ from . import _process  # noqa: F401  Must precede every import of the native mo
 
 # isort: split
 # Imported eagerly: a lazy import during a call could fail if the process is out of file descriptors.
-from . import _green, _tasks, _trio  # noqa: F401
+from ._waiting import green as _green  # noqa: F401
+from ._waiting import tasks as _tasks  # noqa: F401
+from ._waiting import trio as _trio  # noqa: F401
+
+# isort: split
 from ._all import AllDecisions, acheck_all, aconsume_all, check_all, consume_all
 from ._cluster import Cluster, ClusterStatus
 from ._concurrency import Concurrency

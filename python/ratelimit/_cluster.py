@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from . import _ratelimit
 from ._ratelimit import DEFAULT_MAX_IDENTITIES
-from ._sleep import finish, finish_in_loop
+from ._waiting.sleep import finish, finish_in_loop
 
 
 class ClusterStatus(NamedTuple):

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, cast
 
 from ._guard import require
 from ._ratelimit import _Handle
-from ._tasks import running
+from ._waiting.tasks import running
 
 if TYPE_CHECKING:
     from ._handle import Handle, Key

@@ -17,8 +17,8 @@ from typing import (
 from ._decorate import OfArguments, Timeout, decorate
 from ._guard import Guard
 from ._ratelimit import Decision, Decisions, _Handle
-from ._sleep import finish, finish_in_loop, is_ready
 from ._usage import Usage
+from ._waiting.sleep import finish, finish_in_loop, is_ready
 
 if TYPE_CHECKING:
     from uuid import UUID

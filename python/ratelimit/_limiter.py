@@ -12,8 +12,8 @@ from ._handle import Key as Key
 from ._handle import Part as Part
 from ._handle import Stats as Stats
 from ._ratelimit import DEFAULT_MAX_IDENTITIES, Decision, ManualClock, Policy
-from ._sleep import finish
 from ._usage import Usage
+from ._waiting.sleep import finish
 
 logger = logging.getLogger("ratelimit")
 

@@ -16,9 +16,9 @@ from ._ratelimit import (
     Policy,
     _Handle,
 )
-from ._sleep import finish
 from ._store import StoreFunction
 from ._through import RedisThrough
+from ._waiting.sleep import finish
 
 if TYPE_CHECKING:
     from typing_extensions import Self

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from ._ratelimit import _Increment, _Outbox
 
 if TYPE_CHECKING:
-    from ._tasks import Scheduler
+    from ._waiting.tasks import Scheduler
 
 GRACE_PERIOD_S = 10.0
 """How long a store function may outlive its call. Its late count shows that the store is slow, and has not failed."""

@@ -9,7 +9,7 @@ from ._ratelimit import _Call, _Command, _Outbox
 from ._store import NEEDS_AWAIT, describe, is_async
 
 if TYPE_CHECKING:
-    from ._tasks import Scheduler
+    from ._waiting.tasks import Scheduler
 
 MAX_CONCURRENCY = 65_535
 

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 from ._handle import Handle, Key
 from ._pacing import Pacer
+from ._pacing.transports import LIBRARIES, InnerTransports
 from ._ratelimit import _DEFAULT_MAX_PAUSE_MS
-from ._transports import LIBRARIES, InnerTransports
 
 __all__ = ["AsyncPacedTransport", "PacedTransport"]
 

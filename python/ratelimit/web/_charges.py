@@ -3,7 +3,7 @@
 from threading import Lock
 from typing import TYPE_CHECKING, Literal, TypeAlias
 
-from .._lease import Lease
+from .._concurrency.lease import Lease
 from .._limiter import Key
 from .._ratelimit import Decision, _Terms
 from ._function import Callback

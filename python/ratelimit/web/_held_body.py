@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from .._lease import Lease
+from .._concurrency.lease import Lease
 
 
 class HeldBody:

@@ -4,7 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, MutableMapping
 from typing import Any
 
-from .._lease import Lease
+from .._concurrency.lease import Lease
 from .routes import NO_ROUTE, Route
 
 

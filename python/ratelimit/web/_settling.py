@@ -5,7 +5,7 @@ from typing import Literal, TypeAlias
 from .._limiter import Key, Limiter
 from .._ratelimit import Decision
 from .._shared import SharedLimiter
-from .._sleep import finish, finish_in_loop
+from .._waiting.sleep import finish, finish_in_loop
 from ._function import run, wait_for
 from ._limiters import AnyLimiter, has_async_client, only_counts
 from ._report import report_once
@@ -72,7 +72,7 @@ async def settle(limiter: AnyLimiter, key: Key, decision: Decision | None, cost:
 def settle_now(limiter: AnyLimiter, key: Key, decision: Decision | None, cost: Outcome) -> None:
     """Settles a decision from sync code: in a new task if that would block an event loop, and otherwise in place."""
     if would_block_loop(limiter):
-        from .._tasks import current
+        from .._waiting.tasks import current
 
         current().start(settle, limiter, key, decision, cost, True)
     else:
@@ -81,7 +81,7 @@ def settle_now(limiter: AnyLimiter, key: Key, decision: Decision | None, cost: O
 
 def would_block_loop(limiter: AnyLimiter) -> bool:
     """Returns whether the limiter has a store and this thread runs an event loop."""
-    from .._tasks import running
+    from .._waiting.tasks import running
 
     return isinstance(limiter, SharedLimiter) and running() is not None
 

@@ -10,12 +10,12 @@ from rest_framework.request import Request
 from rest_framework.settings import api_settings
 from rest_framework.throttling import BaseThrottle
 
-from .._lease import Lease
-from ._django_routes import class_and_action
+from .._concurrency.lease import Lease
 from ._function import run
 from ._report import report_once
 from ._request import carrier
 from .django import DjangoRequest, response_of
+from .django._routes import class_and_action
 from .exchange import NAME, Denial, Exchange, Withdrawn
 from .limit import RateLimit
 

@@ -10,9 +10,9 @@ from starlette.requests import HTTPConnection
 
 from .._guard import RateLimited
 from ._report import report_once
-from ._starlette import RefusedRequest, dependencies_of, single_routes, with_handler
 from ._targets import wrong_target
 from .asgi import AsgiRequest, Receive, Scope, Send, add_headers, respond, with_method
+from .asgi._starlette import RefusedRequest, dependencies_of, single_routes, with_handler
 from .exchange import NAME, Denial, Exchange
 from .limit import RateLimit
 

@@ -163,7 +163,7 @@ class Limits:
             ValueError: A setting is invalid.
             TypeError: A setting has the wrong type, or `app` is not a Flask application.
         """
-        from ._flask_settings import init_app
+        from .flask._settings import init_app
 
         init_app(self, app)
 

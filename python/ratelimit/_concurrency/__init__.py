@@ -1,0 +1,188 @@
+"""The limit on work in flight."""
+
+import copy
+from typing import Any, Literal
+from weakref import WeakSet
+
+from .._cluster import Cluster
+from .._decorate import OfArguments
+from .._handle import Handle, Key, Stats
+from .._limiter import Clock
+from .._ratelimit import _DEFAULT_LEASE_MS, DEFAULT_DEADLINE_MS, DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS, _Places
+from .._shared import SharedLimiter, require_memory, user_store
+from .._through import RedisThrough
+from .._waiting.sleep import finish, finish_in_loop
+from .hold import Hold
+from .lease import ClientLease, Lease
+
+in_memory: "WeakSet[Concurrency]" = WeakSet()
+"""The limits that no other process shares, so that `ratelimit.testing` can clear them."""
+
+
+class Concurrency:
+    """Limits how many jobs of a key are in flight, in this process or in all that share a store. It is thread-safe.
+
+    A job holds a lease, which is renewed in the background and expires if its process crashes. It is not a lock: work
+    is never interrupted, so a store failure or a stalled process can exceed the limit.
+
+    Args:
+        limit: The number of places per key, 0 to 1,000. Changing it keeps the leases.
+        name: The name of the limit in the store and in response headers. `store` requires one.
+        store: A URL, a `Cluster` or the result of `redis_through`, as for `shared`. By default places are in process.
+        lease_ms: How long a crashed process keeps its places, 1,000 to 3,600,000 milliseconds. It is part of the
+            storage key. Defaults to 15,000.
+        on_store_error: What happens during a store failure: `"local"` (each process enforces the limit, the default),
+            `"allow"` (fail open) or `"deny"` (fail closed).
+        deadline_ms: How long a call waits for the store, in milliseconds. Defaults to 1,000.
+        max_identities: The maximum number of keys in memory or in a file store. Defaults to 100,000.
+        max_waiters: The maximum number of calls that wait for a place in this process. Defaults to 10,000.
+        clock: For tests in memory, the clock of timeouts: a `ManualClock`, or a function that returns milliseconds.
+
+    Raises:
+        ValueError: A number, the name or the URL is invalid, or the store is a function.
+        TypeError: An argument has the wrong type.
+        OSError: The directory of a file store cannot be used.
+
+    Examples:
+        >>> jobs = Concurrency(3)
+        >>> with jobs.hold("ada", timeout=5):
+        ...     jobs.in_flight("ada")
+        1
+    """
+
+    _original: "Concurrency | None" = None
+    _lockout_ms = None
+
+    def __init__(
+        self,
+        limit: int,
+        *,
+        name: str | None = None,
+        store: str | Cluster | RedisThrough | None = None,
+        lease_ms: int = _DEFAULT_LEASE_MS,
+        on_store_error: Literal["allow", "deny", "local"] = "local",
+        deadline_ms: int = DEFAULT_DEADLINE_MS,
+        max_identities: int = DEFAULT_MAX_IDENTITIES,
+        max_waiters: int = DEFAULT_MAX_WAITERS,
+        clock: Clock | None = None,
+    ) -> None:
+        if store is not None and name is None:
+            raise TypeError('store is given without a name, which tells limits in a store apart. Add name="jobs"')
+        if store is not None and clock is not None:
+            require_memory(store)
+        given: dict[str, Any] = {"name": name, "store": store, "clock": clock}
+        if own := user_store(store):
+            given["store"] = own._outbox if isinstance(own, RedisThrough) else own.outbox
+        options = {option: value for option, value in given.items() if value is not None}
+        options.update(on_store_error=on_store_error, deadline_ms=deadline_ms)
+        options.update(max_identities=max_identities, max_waiters=max_waiters)
+        self._places = _Places(limit, lease_ms, options)
+        self._wide = Handle.__new__(SharedLimiter, self._places.wide(), {})
+        self._wide._clients = (store,) if isinstance(store, RedisThrough) else ()
+        self._clients: tuple[RedisThrough, ...] = self._wide._clients
+        self._lease = ClientLease if self._clients else Lease
+        self._name, self._has_store, self._is_shared = name, store is not None, self._places.is_shared
+        self._fails_open = self._is_shared and on_store_error == "allow"
+        self._views: dict[int, Concurrency] = {}
+        if not self._is_shared:
+            in_memory.add(self)
+
+    @property
+    def limit(self) -> int:
+        """The number of places per key."""
+        return self._places.limit
+
+    @property
+    def name(self) -> str | None:
+        """The name of the limit. Limits with the same name, store and `lease_ms` share their leases."""
+        return self._name
+
+    def hold(self, key: Key | OfArguments[Key], *, timeout: float | None = 0) -> Hold:
+        """Holds a place for a `with` or `async with` block, or for each call of the function that it decorates.
+
+        Entry yields the decision, or raises `RateLimited`. A decorated generator holds its place until it ends.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these. A decorator also accepts a
+                function that receives the call's arguments and returns the key.
+            timeout: The longest wait for a place in seconds, or None to wait indefinitely. Waiting is FIFO within a
+                process, and safe to cancel. Defaults to 0.
+        """
+        return Hold(self, key, timeout)
+
+    def with_limit(self, limit: int, /) -> "Concurrency":
+        """Returns a view that applies another limit to the same leases. Views are cached, so call it per request.
+
+        Args:
+            limit: The number of places per key, 0 to 1,000.
+        """
+        if type(limit) is int and (known := self._views.get(limit)):
+            return known
+        view = copy.copy(self)
+        view._places, view._original = self._places.with_limit(limit), self._original or self
+        return self._views.setdefault(view.limit, view)
+
+    def in_flight(self, key: Key) -> int:
+        """Returns how many places a key holds. During a store failure, it counts only those of this process.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+        """
+        return finish(self._places.in_flight(key), self._wide)
+
+    async def ain_flight(self, key: Key) -> int:
+        """Returns how many places a key holds, like `in_flight`, without blocking the event loop.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+        """
+        return await finish_in_loop(self._places.in_flight(key), self._wide)
+
+    def ready(self, timeout: float | None = 5) -> None:
+        """Blocks until a test write to the store succeeds, or raises `ConnectionError`.
+
+        Args:
+            timeout: The longest wait in seconds, or None to wait indefinitely. Defaults to 5.
+        """
+        self._wide.ready(timeout)
+
+    async def aready(self, timeout: float | None = 5) -> None:
+        """Waits asynchronously until a test write to the store succeeds, or raises `ConnectionError`.
+
+        Args:
+            timeout: The longest wait in seconds, or None to wait indefinitely. Defaults to 5.
+        """
+        await self._wide.aready(timeout)
+
+    def clear(self) -> None:
+        """Frees all places, for tests. The leases of other processes return at their renewal."""
+        finish(self._places.clear(), self._wide)
+
+    async def aclear(self) -> None:
+        """Frees all places, like `clear`, without blocking the event loop."""
+        await finish_in_loop(self._places.clear(), self._wide)
+
+    def stats(self) -> Stats:
+        """Returns how many acquires of this limit and its views were allowed and denied in this process."""
+        return self._wide.stats()
+
+    def close(self) -> None:
+        """Makes the calls that wait for a place raise `RuntimeError`, now and later. Leases stay valid."""
+        self._places.close()
+
+    def __repr__(self) -> str:
+        return f"Concurrency({self.limit}, name={self.name!r})"
+
+    def _acquire(self, key: Key, timeout: float | None) -> Lease:
+        if self._clients and self._clients[0]._is_async:
+            raise TypeError("the client of redis_through is async, so `with` cannot use it: write `async with`")
+        return self._lease(self, finish(self._places.acquire(key, timeout), self._wide))
+
+    async def _aacquire(self, key: Key, timeout: float | None) -> Lease:
+        return self._lease(self, await finish_in_loop(self._places.acquire(key, timeout), self._wide))
+
+    def _size(self) -> None:
+        """For `ratelimit.metrics`, as is `_cluster_status`."""
+
+    def _cluster_status(self) -> tuple[str | None, bool, list[str], list[str]] | None:
+        return self._wide._cluster_status()

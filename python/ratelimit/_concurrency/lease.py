@@ -1,0 +1,87 @@
+"""A held place of a concurrency limit, and its renewal through a user-supplied Redis client."""
+
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from contextvars import Context
+from typing import TYPE_CHECKING, Any
+
+from .._ratelimit import _Lease
+from .._waiting import tasks
+from .._waiting.sleep import Stores, finish
+from .workers import finish_in_parallel
+
+if TYPE_CHECKING:
+    from . import Concurrency
+
+
+class Lease:
+    """The result of an acquire. Releasing is idempotent, and a cancellation does not stop it."""
+
+    __slots__ = ("_jobs", "_native", "decision")
+
+    def __init__(self, jobs: "Concurrency", native: _Lease) -> None:
+        self._jobs, self._native, self.decision = jobs, native, native.decision
+
+    def release(self) -> None:
+        finish(self._native.release(), self._jobs._wide)
+
+    async def arelease(self) -> None:
+        # No loop is running when a task of a closed loop is garbage collected.
+        if tasks.running() is None:
+            self.abandon()
+        else:
+            await tasks.finish(self._native.release(), self._jobs._wide)
+
+    def abandon(self) -> None:
+        """Releases without waiting for the store, which is safe in a finalizer."""
+        self._native.release()
+
+
+class ClientLease(Lease):
+    """A lease in `redis_through`. Its commands need a Python thread, or the event loop of an async client."""
+
+    __slots__ = ("_is_held", "_loop")
+
+    def __init__(self, jobs: "Concurrency", native: _Lease) -> None:
+        super().__init__(jobs, native)
+        self._is_held = bool(self.decision)
+        self._loop = tasks.running() if jobs._clients[0]._is_async else None
+        # A quarter of the client's connections stays free for acquires and releases.
+        if renewer := native.renew(jobs._clients[0]._max_concurrency * 3 // 4):
+            self._in_background(lambda: renewer, finish_in_parallel)
+
+    def release(self) -> None:
+        if self._loop is None:
+            self._is_held = False
+            super().release()
+        else:
+            self.abandon()
+
+    async def arelease(self) -> None:
+        if tasks.running() is not None:
+            self._is_held = False
+        await super().arelease()
+
+    def abandon(self) -> None:
+        # Not on this thread: a finalizer can interrupt the client while it holds a lock.
+        if self._is_held and not sys.is_finalizing():
+            self._is_held = False
+            self._in_background(self._native.release, finish)
+
+    __del__ = abandon
+
+    def _in_background(self, begin: Callable[[], Any], drive: Callable[[Any, Stores], None]) -> None:
+        """Begins and finishes a call elsewhere, without keeping this lease or a request's context alive."""
+        stores, loop = self._jobs._wide, self._loop
+
+        def start_task() -> None:
+            tasks.current().start(tasks.finish, begin(), stores)
+
+        # Without a thread or a loop, the lease expires.
+        with suppress(RuntimeError):
+            if loop is None:
+                threading.Thread(target=lambda: drive(begin(), stores), name="ratelimit-lease", daemon=True).start()
+            else:
+                Context().run(getattr(loop, "run_sync_soon", None) or loop.call_soon_threadsafe, start_task)

@@ -1,0 +1,136 @@
+"""What the paced HTTP clients share: waiting before a request, and pausing after its response."""
+
+import logging
+import time
+from collections import OrderedDict
+from collections.abc import Callable, Sequence
+from typing import Generic, NamedTuple, TypeVar
+from urllib.parse import urlsplit
+
+from .._guard import require
+from .._handle import Handle, Key
+from .._limiter import Limiter
+from .._ratelimit import _pause_ms
+from .._waiting.tasks import yield_to_loop
+
+Request = TypeVar("Request")
+Headers = Sequence[tuple[bytes, bytes]]
+
+FIRST_BACKOFF_MS = 1000
+MAX_BACKOFF_KEYS = 1024
+LONG_PAUSE_MS = 60_000
+
+
+class Sent(NamedTuple):
+    """A request that has its permits."""
+
+    key: Key
+    backoff_ms: int
+    """The key's back-off when the request left. Requests in flight together have the same, so they double it once."""
+
+
+class Pacer(Generic[Request]):
+    """Applies a limiter to the requests of one client. It validates its options when it is created."""
+
+    def __init__(
+        self,
+        limiter: Handle,
+        timeout: float | None,
+        key: Key | Callable[[Request], Key] | None,
+        cost: int | Callable[[Request], int],
+        max_pause_ms: int,
+    ) -> None:
+        if not isinstance(limiter, Handle):
+            raise TypeError(f'limiter is {limiter!r}, must be a limiter such as Limiter("10/second") or shared(...)')
+        # A scratch limiter never waits, and raises the errors that the first request would.
+        Limiter("1/second").consume(
+            "key" if key is None or callable(key) else key, 1 if callable(cost) else cost, timeout=timeout
+        )
+        _pause_ms(200, [], 0, max_pause_ms, FIRST_BACKOFF_MS)
+        self._limiter = limiter
+        self._timeout = timeout
+        self._key = key
+        self._cost = cost
+        self._max_pause_ms = max_pause_ms
+        self._backoffs_ms: OrderedDict[str, int] = OrderedDict()
+        self._warned: set[str] = set()
+
+    def acquire(self, request: Request, url: str) -> Sent:
+        """Waits for a request's permits, or raises `RateLimited`."""
+        key, cost = self._key_and_cost(request, url)
+        if not is_free(cost):
+            require(self._limiter.consume(key, cost, timeout=self._timeout), key)
+        return Sent(key, self._backoff_ms(key))
+
+    async def aacquire(self, request: Request, url: str) -> Sent:
+        key, cost = self._key_and_cost(request, url)
+        if not is_free(cost):
+            # Otherwise the first permits of a batch would age while its other tasks prepare their requests.
+            await yield_to_loop()
+            require(await self._limiter.aconsume(key, cost, timeout=self._timeout), key)
+        return Sent(key, self._backoff_ms(key))
+
+    def pause(self, sent: Sent, status: int, headers: Headers) -> None:
+        """Blocks the key if the response asks for a pause. A failure is only logged: the response must not be lost."""
+        if ms := self._read_pause_ms(sent, status, headers):
+            try:
+                self._limiter.block(sent.key, ms=ms)
+            except Exception as error:
+                self._warn_failed(error)
+        self._record(sent, status, ms)
+
+    async def apause(self, sent: Sent, status: int, headers: Headers) -> None:
+        if ms := self._read_pause_ms(sent, status, headers):
+            try:
+                await self._limiter.ablock(sent.key, ms=ms)
+            except Exception as error:
+                self._warn_failed(error)
+        self._record(sent, status, ms)
+
+    def warn(self, code: str, message: str) -> None:
+        """Logs a warning, once per client and code."""
+        if code not in self._warned:
+            self._warned.add(code)
+            logging.getLogger("ratelimit").warning("%s: %s", code, message, extra={"ratelimit_warning": code})
+
+    def _key_and_cost(self, request: Request, url: str) -> tuple[Key, int]:
+        key = host_and_port(url) if self._key is None else self._key(request) if callable(self._key) else self._key
+        return key, self._cost(request) if callable(self._cost) else self._cost
+
+    def _backoff_ms(self, key: Key) -> int:
+        return self._backoffs_ms.get(repr(key), FIRST_BACKOFF_MS)
+
+    def _read_pause_ms(self, sent: Sent, status: int, headers: Headers) -> int:
+        backoff_ms = min(sent.backoff_ms, self._backoff_ms(sent.key))
+        return _pause_ms(status, headers, time.time_ns() // 1_000_000, self._max_pause_ms, backoff_ms)
+
+    def _record(self, sent: Sent, status: int, pause_ms: int) -> None:
+        """Updates the back-off, and warns of a long pause. A stated wait below the back-off does not double it."""
+        if status < 400:
+            self._backoffs_ms.pop(repr(sent.key), None)
+        elif status == 429 and self._backoff_ms(sent.key) <= min(sent.backoff_ms, pause_ms):
+            self._backoffs_ms[repr(sent.key)] = 2 * self._backoff_ms(sent.key)
+            if len(self._backoffs_ms) > MAX_BACKOFF_KEYS:
+                self._backoffs_ms.popitem(last=False)
+        if self._key is None and pause_ms > LONG_PAUSE_MS:
+            advice = "set key to what the API counts by, such as the token or the model, or lower max_pause_ms"
+            self.warn("long_pause", f"a response paused all requests to {sent.key!s} for {pause_ms} ms; {advice}")
+
+    def _warn_failed(self, error: Exception) -> None:
+        self.warn("pause_failed", f"a server asked for a pause, but the limiter could not block its key: {error}")
+
+
+def is_free(cost: object) -> bool:
+    """Other false values, such as None, are left for the limiter to reject."""
+    return cost == 0 and type(cost) is int
+
+
+def host_and_port(url: str) -> str:
+    """Returns the default key. JavaScript's is the same, so that both languages can share a limit."""
+    parts = urlsplit(url)
+    host = parts.hostname or ""
+    try:
+        port = parts.port or (443 if parts.scheme == "https" else 80)
+    except ValueError:  # The client library reports an invalid port with its own error.
+        port = 0
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

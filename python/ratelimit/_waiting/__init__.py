@@ -1,0 +1,1 @@
+"""Waits for pending calls: on a thread, in greenlets, or in the event loops of asyncio and trio."""

@@ -1,0 +1,61 @@
+"""Waiting in greenlets (gevent, eventlet). They are scheduled cooperatively on one OS thread, so no lock is needed."""
+
+import sys
+import threading
+from typing import Any
+from weakref import WeakValueDictionary
+
+from .._ratelimit import _Call, _Notifier
+from .sleep import wait_for
+
+
+class Group:
+    """The waiters of one OS thread. One of them watches the notifier and wakes the others."""
+
+    def __init__(self) -> None:
+        self.notifier = _Notifier()
+        self.waiters: WeakValueDictionary[int, GreenWaiter] = WeakValueDictionary()
+        self.asleep: dict[GreenWaiter, None] = {}
+        self.is_watched = False
+
+
+groups: WeakValueDictionary[int, Group] = WeakValueDictionary()
+
+
+class GreenWaiter:
+    """The greenlet that waits for a pending call."""
+
+    def __init__(self, call: "_Call[Any]") -> None:
+        thread = threading.get_native_id()
+        self._group = groups.get(thread) or groups.setdefault(thread, Group())
+        # gevent can be configured not to patch `threading`.
+        self._event = sys.modules.get("gevent.event", threading).Event()
+        self._group.waiters[id(self)] = self
+        call.notify(self._group.notifier, id(self))
+
+    def sleep(self, seconds: float) -> None:
+        """Sleeps until the call is woken or `seconds` have passed. Spurious wake-ups are possible."""
+        group = self._group
+        group.asleep[self] = None
+        try:
+            if group.is_watched or self._event.is_set():
+                self._event.wait(seconds)
+            else:
+                self._watch(seconds)
+        finally:
+            self._event.clear()
+            del group.asleep[self]
+            if group.asleep and not group.is_watched:
+                # This call may be about to finish, so another waiter must take over the notifier.
+                next(iter(group.asleep))._event.set()
+
+    def _watch(self, seconds: float) -> None:
+        group = self._group
+        group.is_watched = True
+        try:
+            wait_for(group.notifier, seconds)
+        finally:
+            group.is_watched = False
+        for token in group.notifier.take():
+            if waiter := group.waiters.get(token):
+                waiter._event.set()

@@ -1,0 +1,284 @@
+"""The middleware for ASGI applications: Starlette, FastAPI, Litestar, Quart, Django's ASGI handler and others."""
+
+import functools
+import sys
+import traceback
+from collections.abc import Awaitable, Callable, MutableMapping
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from ..._concurrency import Concurrency
+from ..._concurrency.lease import Lease
+from ..._guard import RateLimited
+from ..._limiter import Limiter
+from ..._shared import SharedLimiter
+from ...exception import RateLimitException
+from .._report import report_once
+from .._request import ScopeRequest
+from .._targets import check_target
+from ..exchange import FINISHED, NAME, Denial, Exchange
+from ..limit import RateLimit, limit_of
+from ..options import Options
+from ..routes import NO_ROUTE, Marks, Route
+from ._named import shared_by_name
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    from .._limiters import Policies
+
+Scope: TypeAlias = MutableMapping[str, Any]
+Message: TypeAlias = MutableMapping[str, Any]
+Receive: TypeAlias = Callable[[], Awaitable[Message]]
+Send: TypeAlias = Callable[[Message], Awaitable[None]]
+App: TypeAlias = Callable[[Scope, Receive, Send], Awaitable[None]]
+
+REJECTED_HANDSHAKE = 403
+"""The status that a server sends when a WebSocket is closed before it is accepted."""
+NOT_GIVEN: Any = object()
+LIMIT_IS_NONE = "missing_limit: limit is None, so the application has no limit. Give one, or leave the argument out"
+NO_ROUTES = (
+    "ignored_option: per_route has no effect, and all requests count together, because the middleware sees no routes "
+    "of Starlette or FastAPI. Use app.add_middleware, or put the route into the key"
+)
+
+
+class Body(list[Message]):
+    """Buffers the messages that a callback has read, so they can be replayed to the application."""
+
+    __slots__ = ("receive",)
+    receive: Receive
+
+    async def record(self) -> Message:
+        self.append(await self.receive())
+        return self[-1]
+
+    async def replay(self) -> Message:
+        return self.pop(0) if self else await self.receive()
+
+
+class AsgiRequest(ScopeRequest):
+    """A request in a middleware, or in a route that already has a Starlette request."""
+
+    __slots__ = ("body", "middleware", "receive")
+    middleware: "RateLimitMiddleware"
+    """Only a middleware sets these three."""
+    receive: Receive
+    body: Body | None
+
+    def given(self) -> Any:
+        """Returns Starlette's request if Starlette is installed, else the scope."""
+        if self._given is None:
+            requests = starlette_requests()
+            if requests is None:
+                self._given = self._scope
+            elif self._scope["type"] == "http":
+                self.body = body = Body()
+                body.receive = self.receive
+                self._given = requests.Request(self._scope, body.record)
+            else:
+                self._given = with_method(requests.HTTPConnection(self._scope))
+        return self._given
+
+    def is_site_wide(self) -> bool:
+        return "router" not in self._scope
+
+    def find_route(self) -> Route:
+        support, middleware = starlette_support(), getattr(self, "middleware", None)
+        route: Route | None = support and support.find_route(self._scope, middleware and middleware.app)
+        if route is None and middleware and middleware.limit and middleware.limit._rule.per_route:
+            report_once(NO_ROUTES)
+        return route or NO_ROUTE
+
+    def release_at_end(self, lease: Lease) -> None:
+        if NAME in self._scope and self._scope[NAME].will_flush:
+            return
+        # There is no middleware. Recent versions of FastAPI unwind this stack after the response.
+        if (stack := self._scope.get("fastapi_middleware_astack")) is None:
+            lease.abandon()
+            raise TypeError("a concurrency limit must see the response end: app.add_middleware(RateLimitMiddleware)")
+        stack.push_async_callback(lease.arelease)
+
+
+def is_routed(scope: Scope) -> bool:
+    """Returns whether the request has reached its endpoint, rather than just a mounted application."""
+    # Older versions of Starlette set only the endpoint.
+    return hasattr(scope.get("route"), "endpoint") or hasattr(scope.get("endpoint"), "__name__")
+
+
+def with_method(websocket: Any) -> Any:
+    """Sets a WebSocket's `method` to that of its handshake, so that callbacks can read it."""
+    websocket.method = "GET"
+    return websocket
+
+
+@functools.cache
+def starlette_requests() -> Any:
+    """Returns `starlette.requests`, or None if Starlette is not installed."""
+    try:
+        from starlette import requests
+    except ImportError:
+        return None
+    return requests
+
+
+def starlette_support() -> Any:
+    """Returns the `_starlette` module, or None if the program does not use Starlette's routing."""
+    return load_starlette_support() if "starlette.routing" in sys.modules else None
+
+
+@functools.cache
+def load_starlette_support() -> Any:
+    from . import _starlette
+
+    return _starlette
+
+
+class RateLimitMiddleware:
+    """ASGI middleware that rate-limits requests and adds the rate limit headers to responses.
+
+    It also turns a `RateLimited` raised by a handler into a 429 response. A WebSocket handshake counts as one request;
+    its messages do not count.
+
+    Args:
+        app: The ASGI application to wrap. `app.add_middleware` passes it for you.
+        limit: The application-wide limit: a `RateLimit`, or anything that `RateLimit` accepts, such as `"100/minute"`.
+            If omitted, the middleware only supports per-route limits, by sending their headers and applying their
+            `refund_if`.
+        **options: The keyword arguments of `RateLimit`, such as `key`, `name` and `store`. Not allowed if `limit` is
+            omitted or is already a `RateLimit`.
+
+    Examples:
+        >>> from ratelimit.web import RateLimitMiddleware
+        >>> async def app(scope, receive, send): ...
+        >>> limited = RateLimitMiddleware(app, limit="100/minute")
+    """
+
+    def __init__(
+        self,
+        app: App,
+        limit: "RateLimit | Limiter | SharedLimiter | Concurrency | Policies | Callable[..., Any] | None" = NOT_GIVEN,
+        **options: "Unpack[Options]",
+    ) -> None:
+        self.app = app
+        """The wrapped application."""
+        self.limit = None
+        """The application-wide `RateLimit`, or None."""
+        self._error: Exception | None = None
+        self._must_share_rule = not isinstance(limit, (RateLimit, Limiter, SharedLimiter, Concurrency))
+        if limit is None and not options:
+            report_once(LIMIT_IS_NONE)
+        try:
+            check_target("asgi", app)
+            self.limit = limit_of(None if limit is NOT_GIVEN else limit, options)
+        except Exception as error:
+            # Starlette builds its middleware during the lifespan call. Servers take an exception there to mean that
+            # lifespan is unsupported and start anyway, so the error is reported as a failed startup instead.
+            if not any(frame.name == "build_middleware_stack" for frame in traceback.extract_stack()):
+                raise
+            self._error = error
+        if self.limit is not None:
+            self.limit._mark(self)
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if self._must_share_rule and self.limit:
+            self._must_share_rule = False
+            self.limit._rule = shared_by_name(self.limit._rule, scope)
+            # Keeps the application's id from being reused while its limit is known by it.
+            self._application = scope.get("app")
+        if self._error is not None:
+            if scope["type"] == "lifespan":
+                await receive()
+                await send({"type": "lifespan.startup.failed", "message": f"RateLimitMiddleware: {self._error}"})
+            raise self._error.with_traceback(None)
+        if scope["type"] not in ("http", "websocket"):
+            await self.app(scope, receive, send)
+            return
+        if is_outermost := NAME not in scope:
+            exchange = scope[NAME] = Exchange()
+            exchange.will_flush = True
+            send = add_headers(exchange, send)
+        else:
+            exchange = scope[NAME]
+        try:
+            app, app_receive = self.app, receive
+            if self.limit is not None:
+                request = AsgiRequest(scope)
+                request.middleware, request.receive, request.body = self, receive, None
+                try:
+                    denial = await self.limit.decide(request, exchange, Marks.exist and not is_routed(scope))
+                except Exception as raised:
+                    support = starlette_support()
+                    if not (app := support and support.exception_app(raised, scope, app)):
+                        raise
+                else:
+                    if denial is not None:
+                        app = self._responder(denial, scope)
+                if request.body:
+                    app_receive = request.body.replay
+            await app(scope, app_receive, send)
+        except Exception as raised:
+            if not is_outermost:
+                raise
+            await exchange.flush(True)
+            if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
+                raise
+            denial = exchange.deny_raised(raised, ScopeRequest(scope))
+            await self._responder(denial, scope)(scope, receive, send)
+        else:
+            if exchange.due and is_outermost:
+                await exchange.flush(True)
+        finally:
+            if is_outermost:
+                exchange.will_flush = False
+                if exchange.due:
+                    exchange.stop_flushing()
+                scope[FINISHED] = scope.pop(NAME, None)
+                if exchange.leases:
+                    await exchange.release()
+
+    def _responder(self, denial: Denial, scope: Scope) -> App:
+        """Returns the application that sends a denial, through the 429 handler if there is one."""
+        if support := starlette_support():
+            denial = support.with_handler(denial, scope, self.app)
+        return functools.partial(respond, denial)
+
+
+def add_headers(exchange: Exchange, send: Send) -> Send:
+    """Wraps `send` to add the rate limit headers to the first message of the response."""
+    exchange.has_sender = True
+
+    async def send_with_headers(message: Message) -> None:
+        kind = message["type"]
+        if kind in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
+            if exchange.may_refund:
+                await exchange.refund(message.get("status", 101), True)
+            message = {**message}
+            message["headers"] = exchange.merge(exchange.finalize(), message.get("headers", ()))
+        elif kind == "websocket.close" and not exchange.is_finalized:
+            await exchange.refund(REJECTED_HANDSHAKE, True)
+        elif exchange.due:
+            await exchange.flush(True)
+        await send(message)
+
+    return send_with_headers
+
+
+async def respond(denial: Denial, scope: Scope, receive: Receive, send: Send) -> None:
+    """Sends a denial. The wrapped `send` adds the rate limit headers."""
+    prefix = ""
+    if scope["type"] == "websocket":
+        if "websocket.http.response" not in scope.get("extensions", ()):
+            await send({"type": "websocket.close", "code": 1008, "reason": "too many requests"})
+            return
+        prefix = "websocket."
+    if callable(denial.custom):
+        await denial.custom_response()(scope, receive, send)
+        return
+    denial = denial.with_custom_body()
+    headers = [
+        (b"content-type", denial.content_type.encode()),
+        (b"content-length", str(len(denial.body)).encode()),
+    ]
+    await send({"type": f"{prefix}http.response.start", "status": denial.status, "headers": headers})
+    body = b"" if scope.get("method") == "HEAD" else denial.body
+    await send({"type": f"{prefix}http.response.body", "body": body})

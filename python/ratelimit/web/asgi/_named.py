@@ -1,0 +1,37 @@
+"""Gives a named limit one counter per application, also where the framework builds its middleware for each route."""
+
+from collections.abc import Mapping
+from typing import Any
+from weakref import WeakValueDictionary
+
+from .._report import report_once
+from .._rule import Rule
+
+SPLIT_OVER_ROUTES = (
+    "split_over_routes: Litestar builds a middleware for each route, so each route has its own counters. Give the "
+    'limit a name, such as name="api"'
+)
+
+first_rules: "WeakValueDictionary[tuple[int, str, object], Rule]" = WeakValueDictionary()
+"""By the application's id, the name and the policies. Their middleware keeps the application alive."""
+
+
+def shared_by_name(rule: Rule, scope: Mapping[str, Any]) -> Rule:
+    """Returns the rule to use for one that a middleware has built from its options. In a store, the name does this."""
+    name, limit = rule.options.get("name"), rule.limit
+    if "store" in rule.limiters.options or "app" not in scope:
+        return rule
+    if name is None:
+        # A route handler of Litestar lists its own middleware.
+        if "route_handler" in scope and not getattr(scope["route_handler"], "middleware", True):
+            report_once(SPLIT_OVER_ROUTES)
+        return rule
+    policies = getattr(limit, "policies", None)
+    first = first_rules.setdefault((id(scope["app"]), name, policies), rule)
+    if (first.limiters.options, first.dry_run) != (rule.limiters.options, rule.dry_run):
+        report_once(
+            f'split_over_routes: two limits are named "{name}", but have separate counters. Give both the same '
+            "lockout_ms, max_identities, clock and dry_run, or different names"
+        )
+        return rule
+    return rule if first is rule else Rule(first.limit if policies else limit, first.limiters, rule.options)

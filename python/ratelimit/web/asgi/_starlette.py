@@ -1,0 +1,124 @@
+"""The Starlette and FastAPI parts of the ASGI middleware: route lookup and exception handlers."""
+
+import sys
+from collections.abc import Iterable, Iterator
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any
+
+from starlette.applications import Starlette
+from starlette.exceptions import HTTPException
+from starlette.middleware.exceptions import ExceptionMiddleware
+from starlette.routing import Match, Router
+from starlette.staticfiles import StaticFiles
+from starlette.types import ASGIApp, Receive, Scope, Send
+
+from ..._guard import RateLimited
+from ..exchange import Denial, as_text
+from ..routes import NO_ROUTE, Route, exemption_of, exemption_of_view
+
+if TYPE_CHECKING:
+    from fastapi import HTTPException as FrameworkException
+else:
+    try:
+        from fastapi import HTTPException as FrameworkException
+    except ImportError:
+        FrameworkException = HTTPException
+
+
+class RefusedRequest(RateLimited, FrameworkException):
+    """Aborts a denied request. `decision` and `key` are None if the request has no key."""
+
+    def __init__(self, denial: Denial) -> None:
+        headers = dict(as_text(denial.headers))
+        FrameworkException.__init__(self, denial.status, HTTPStatus(denial.status).phrase, headers)
+        self.refusal = denial
+        self.decision = denial.decision
+        self.key = denial.key
+
+    def __str__(self) -> str:
+        return "the request has no key" if self.decision is None else super().__str__()
+
+
+def application_of(scope: Scope, wrapped: Any) -> Starlette | None:
+    """Returns the application that a middleware wraps or is installed in."""
+    app = wrapped if isinstance(wrapped, Starlette) else scope.get("app")
+    return app if isinstance(app, Starlette) else None
+
+
+def with_handler(denial: Denial, scope: Scope, wrapped: Any = None) -> Denial:
+    """Delegates a denial to the application's 429 handler, unless `on_denied` has supplied a response."""
+    app = application_of(scope, wrapped)
+    if denial.custom is None and denial.status == 429 and app is not None and 429 in app.exception_handlers:
+        return denial._replace(custom=exception_app(RefusedRequest(denial), scope, app))
+    return denial
+
+
+def exception_app(raised: Exception, scope: Scope, wrapped: Any) -> ASGIApp | None:
+    """Returns an ASGI app that handles an HTTPException as if a route had raised it; None for other exceptions."""
+    app = application_of(scope, wrapped)
+    if app is None or not isinstance(raised, HTTPException):
+        return None
+
+    async def fail(_scope: Scope, _receive: Receive, _send: Send) -> None:
+        raise raised
+
+    scope.setdefault("app", app)
+    return ExceptionMiddleware(fail, app.exception_handlers)
+
+
+def find_route(scope: Scope, wrapped: Any) -> Route | None:
+    """Returns the route of a request, before or after routing; None if the application is not Starlette's."""
+    top = scope.get("router") or application_of(scope, wrapped) or wrapped
+    if not isinstance(top, (Starlette, Router)):
+        return None
+    # Route again from the outermost router, ignoring what routing has already written to the scope.
+    fresh = {**scope, "root_path": scope.get("app_root_path", scope.get("root_path", "")), "fastapi": {}}
+    return route_among(top.routes, fresh, "")
+
+
+def route_among(routes: Iterable[Any], scope: Scope, prefix: str) -> Route:
+    for route in single_routes(routes):
+        match, child_scope = route.matches(scope)
+        if match != Match.FULL:
+            continue
+        path = prefix + str(getattr(route, "path", None) or getattr(route, "host", ""))
+        apps = list(layers(getattr(route, "app", None)))
+        method = scope.get("method", "GET")
+        exemption = exemption_of(method, *apps)
+        # A Mount does not see the routes of an application that is wrapped in a middleware.
+        if inner := next((app.routes for app in apps if isinstance(app, (Starlette, Router))), None):
+            found = route_among(inner, {**scope, **child_scope}, path)
+            return found._replace(exemption=max(exemption, found.exemption))
+        view = getattr(route, "endpoint", None)
+        exemption = max(
+            exemption,
+            exemption_of_view(view, view if isinstance(view, type) else None, method),
+            exemption_of(method, *dependencies_of(getattr(route, "dependant", None))),
+        )
+        name = " ".join([*sorted(getattr(route, "methods", None) or ()), path or "/"])
+        return Route(name, exemption, any(isinstance(app, StaticFiles) for app in apps), path)
+    return NO_ROUTE
+
+
+def single_routes(routes: Iterable[Any]) -> Iterator[Any]:
+    """Yields routes, flattening included routers. Older FastAPI versions flatten them on inclusion."""
+    find_all = getattr(sys.modules.get("fastapi.routing"), "iter_route_contexts", iter)
+    for route in routes:
+        if hasattr(route, "path"):
+            yield route
+        else:
+            yield from find_all([route])
+
+
+def layers(app: Any) -> Iterator[Any]:
+    """Yields an ASGI application and, if it is a middleware, the applications that it wraps."""
+    while app is not None:
+        yield app
+        app = getattr(app, "__dict__", {}).get("app")
+
+
+def dependencies_of(dependant: Any) -> Iterator[Any]:
+    """Yields a FastAPI route's dependencies, recursively."""
+    for dependency in dependant.dependencies if dependant else ():
+        yield dependency.call
+        yield from dependencies_of(dependency)

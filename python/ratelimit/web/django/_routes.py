@@ -1,0 +1,125 @@
+"""Finds the application's code behind a resolved URL, in Django, REST framework and Django Ninja."""
+
+import functools
+import re
+from collections.abc import Iterator
+from enum import Enum
+from inspect import isfunction, unwrap
+from typing import Any
+
+from django.views import View
+
+from ..routes import handler_of, undecorated
+
+FORMAT_SUFFIX = re.compile(r"\\\.\(\?P<\w+>.+\)/\?\$|<drf_format_suffix[^>]*>")
+"""What REST framework's `format_suffix_patterns` appends to a regular expression or to a path."""
+
+
+class Role(Enum):
+    """What a decorated function is to the current request."""
+
+    ENTRY = 1
+    """The framework calls it on the way to the handler, and expects a response."""
+    OPERATION = 2
+    """The handler in Ninja, which may return any data."""
+    DELEGATE = 3
+    """A handler method that another one calls, as through `super()`."""
+    UNKNOWN = 4
+
+
+def role_of(function: Any, first: object, request: Any) -> Role:
+    """Recognizes a view by the request's route alone. `first` is the function's first argument."""
+    view = getattr(getattr(request, "resolver_match", None), "func", None)
+    if view is None:
+        return Role.UNKNOWN
+    if operation := operation_of(view, request.method):
+        if function in layers(operation.view_func):
+            return Role.OPERATION
+        if function in layers(operation.run):
+            return Role.ENTRY
+    view_class, action = class_and_action(view, request.method)
+    handler = handler_of(view_class, action)
+    if function in layers(view) or function in layers(function_of_api_view(handler)):
+        return Role.ENTRY
+    instance = instance_of(function, first)
+    if type(instance) is view_class and undecorated(function) in map(
+        undecorated, (handler, getattr(view_class, "dispatch", None))
+    ):
+        return Role.ENTRY
+    is_handler = getattr(function, "__name__", "") in ("dispatch", action, *View.http_method_names)
+    return Role.DELEGATE if is_handler and isinstance(instance, View) else Role.UNKNOWN
+
+
+def parts_of(view: Any, method: str) -> tuple[Any, tuple[Any, ...]]:
+    """Returns a view's class or None, and the objects on which `@exempt` or a limit can have marked its route."""
+    view_class, action = class_and_action(view, method)
+    if view_class is not None:
+        handler = handler_of(view_class, action)
+        return view_class, (view, view_class, function_of_api_view(handler) or handler)
+    if operation := operation_of(view, method):
+        return None, (view, operation.run, *layers(operation.view_func))
+    return None, (view,)
+
+
+cached_parts = functools.lru_cache(maxsize=4096)(parts_of)
+
+
+def plain_route(match: Any) -> str:
+    """Returns the pattern of a route, or for `/invites.json` that of `/invites/`, which precedes it in the URLconf."""
+    route: str = match.route
+    if match.kwargs and route.endswith(("/?$", ">")) and len(match.tried or ()) > 1:
+        plain, own = match.tried[-2][-1], match.tried[-1][-1]
+        if plain.callback is own.callback:
+            stem = str(plain.pattern).rstrip("$").rstrip("/")
+            suffix = str(own.pattern).removeprefix(stem)
+            if FORMAT_SUFFIX.fullmatch(suffix):
+                return route.removesuffix(suffix) + str(plain.pattern).removeprefix(stem)
+    return route
+
+
+def class_and_action(view: Any, method: str) -> tuple[Any, str]:
+    """Returns a view's class or None, and the HTTP method or, in a viewset of REST framework, its action."""
+    view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
+    actions = getattr(view, "actions", {})
+    # A viewset maps HEAD only at its first request.
+    return view_class, actions.get("get" if method == "HEAD" and "head" not in actions else method.lower(), method)
+
+
+def function_of_api_view(handler: Any) -> Any:
+    """Returns the function that `@api_view` has turned into this handler method, or None."""
+    if getattr(handler, "__module__", None) != "rest_framework.decorators":
+        return None
+    return next(filter(callable, captured_by(handler)), None)
+
+
+def operation_of(view: Any, method: str) -> Any:
+    """Returns the operation of Ninja that a view runs for an HTTP method, or None."""
+    for operation in operations_of(view):
+        if method in operation.methods:
+            return operation
+    return None
+
+
+def operations_of(view: Any) -> list[Any]:
+    if getattr(view, "__module__", None) != "ninja.operation":
+        return []
+    return [each for owner in captured_by(view) for each in getattr(owner, "operations", ())]
+
+
+def captured_by(function: Any) -> list[Any]:
+    """Returns the values that a closure or bound method holds. The two frameworks keep no other link to a view."""
+    *_, inner = layers(function)
+    return [getattr(inner, "__self__", None), *(cell.cell_contents for cell in getattr(inner, "__closure__", ()) or ())]
+
+
+def layers(function: Any) -> Iterator[Any]:
+    """Yields a callable and each one that its decorators wrap."""
+    yield function
+    while isfunction(function) and (function := vars(function).get("__wrapped__")):
+        yield function
+
+
+def instance_of(method: Any, first: object) -> object:
+    """Returns the instance of a method: its first argument, unless it is already bound."""
+    bound = unwrap(method, stop=lambda function: isinstance(function, functools.partial))
+    return getattr(getattr(bound, "func", bound), "__self__", first)

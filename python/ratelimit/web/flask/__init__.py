@@ -1,0 +1,395 @@
+"""Limits for Flask applications, blueprints and individual views."""
+
+import copy
+import functools
+import inspect
+import math
+import weakref
+from collections.abc import Callable, Iterator
+from itertools import chain
+from threading import Lock
+from types import SimpleNamespace
+from typing import Any, ParamSpec, TypeVar, cast
+
+from flask import Blueprint, Flask, Response, after_this_request, current_app, g, has_request_context, request
+from flask.signals import request_started, request_tearing_down
+from flask.views import View
+from werkzeug.exceptions import HTTPException, TooManyRequests
+
+from ..._concurrency.lease import Lease
+from ..._guard import RateLimited
+from ...exception import RateLimitException
+from .._function import is_loop_running, run
+from .._held_body import holding, release
+from .._report import report_once
+from .._request import EnvironRequest
+from .._targets import FOR_ONE_VIEW
+from ..exchange import NAME, NAMES, Denial, Exchange, Withdrawn, as_text
+from ..limit import RateLimit
+from ..routes import NO_ROUTE, Route, exemption_of, exemption_of_view, handler_of, undecorated
+
+P = ParamSpec("P")
+R = TypeVar("R")
+
+wrappers: "weakref.WeakKeyDictionary[Any, weakref.ref[Any]]" = weakref.WeakKeyDictionary()
+"""Maps each function decorated with `limit.flask` to its rate-limited wrapper."""
+checked_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
+bypassing_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
+
+LEASES = "_ratelimit_leases"
+"""Where `g` keeps the leases until a body takes them. A request context that is copied to a thread has another `g`."""
+
+HAS_SIGNALS = hasattr(request_started, "receivers")
+"""Before Flask 2.3, signals need the optional package blinker."""
+
+
+class FlaskRequest(EnvironRequest):
+    """The current request."""
+
+    __slots__ = ("function", "group")
+    function: Any
+    """The function that the limit decorates, if any."""
+    group: Flask | Blueprint | None
+    """The application or blueprint that the limit is attached to. Only blueprints nested in it can be exempt."""
+
+    def find_route(self) -> Route:
+        endpoint = request.endpoint
+        if endpoint is None:
+            return NO_ROUTE
+        view = current_app.view_functions.get(endpoint)
+        exemption = exemption_of_view(view, getattr(view, "view_class", None), self.method)
+        # The innermost blueprint is the first.
+        for name in request.blueprints if "." in endpoint else ():
+            blueprint = current_app.blueprints.get(name)
+            if blueprint is self.group:
+                break
+            exemption = max(exemption, exemption_of(self.method, blueprint, marks_of(current_app).get(blueprint)))
+        is_static = endpoint.rpartition(".")[2] == "static" and "filename" in (request.view_args or ())
+        return Route(endpoint, exemption, is_static, str(request.url_rule))
+
+    def is_on_way_in(self) -> bool:
+        if self.function is None:
+            return True
+        view = current_app.view_functions.get(request.endpoint or "")
+        view_class = getattr(view, "view_class", None)
+        handlers = [view, getattr(view_class, "dispatch_request", None), handler_of(view_class, self.method)]
+        handlers += chain.from_iterable(current_app.before_request_funcs.values())
+        return any(undecorated(handler) is undecorated(self.function) for handler in handlers)
+
+    def release_at_end(self, lease: Lease) -> None:
+        g.setdefault(LEASES, []).append(lease)
+        after_this_request(hold_during_stream)
+        if not HAS_SIGNALS:
+            replace_signals(cast(Any, current_app)._get_current_object())
+
+
+def hold_during_stream(response: Response) -> Response:
+    """Hands the leases over to a streamed body. Werkzeug would skip `call_on_close` for a file."""
+    if not response.is_sequence and LEASES in g:
+        response.response = holding(response.response, g.pop(LEASES))
+    return response
+
+
+class RefusedRequest(TooManyRequests):
+    """The error passed to the 429 handler. It has `decision`, `key` and `retry_after` (in whole seconds)."""
+
+    def __init__(self, denial: Denial) -> None:
+        wait = denial.decision.retry_after
+        description = str(RateLimited(denial.decision, denial.key))
+        super().__init__(description, retry_after=None if wait is None else max(1, math.ceil(wait)))
+        self.refusal = denial
+        self.decision = denial.decision
+        self.key = denial.key
+
+
+class LimitedRequest(RateLimited):
+    """The error passed to the handler for `RateLimited`."""
+
+    def __init__(self, denial: Denial) -> None:
+        super().__init__(denial.decision, denial.key)
+        self.refusal = denial
+
+
+class AnsweredRequest(RateLimited, HTTPException):
+    """Aborts a denied request whose response is already chosen. `decision` and `key` are None if it has no key."""
+
+    def __init__(self, denial: Denial) -> None:
+        self.response = response = response_of(denial)
+        self.code = response.status_code
+        self.decision = denial.decision
+        self.key = denial.key
+        self.description = str(self)
+
+    def __str__(self) -> str:
+        return "the request has no key" if self.decision is None else super().__str__()
+
+
+def limit_target(limit: RateLimit, target: Any) -> Any:
+    """Implements `RateLimit.flask`."""
+    limit.need_plain_functions("Flask")
+    if isinstance(target, (Flask, Blueprint)):
+        limit_app(limit, target)
+    elif isinstance(target, type) and issubclass(target, View):
+        # A new list, because the old one may belong to a base class.
+        target.decorators = [*target.decorators, limit.flask]
+    else:
+        return limit_view(limit, target)
+    return target
+
+
+def limit_app(limit: RateLimit, app: Flask | Blueprint, blueprint: Blueprint | None = None) -> None:
+    """Implements `RateLimit.init_app`."""
+    limit.need_plain_functions("Flask")
+
+    def check_group() -> Response | None:
+        return check(limit, blueprint or app)
+
+    if blueprint is None:
+        app.before_request(check_group)
+        if isinstance(app, Blueprint):
+            limit._mark(app)
+    elif isinstance(app, Flask) and isinstance(blueprint, Blueprint):
+        add_blueprint_hook(app, blueprint, check_group)
+        limit._mark(marks_of(app).setdefault(blueprint, SimpleNamespace()))
+    else:
+        raise TypeError(f"blueprint is {blueprint!r} in {app!r}, must be a Blueprint in a Flask application")
+    handle_denials(app)
+
+
+def marks_of(app: Flask) -> dict[object, object]:
+    """Returns what is marked in place of each blueprint, which other applications may use without the limit."""
+    marks: dict[object, object] = app.extensions.setdefault("ratelimit.marks", {})
+    return marks
+
+
+def add_blueprint_hook(app: Flask, blueprint: Blueprint, hook: Callable[[], Any]) -> None:
+    """Adds a `before_request` hook for one application. Only at its first request are all blueprints registered."""
+    lock, is_added = Lock(), False
+
+    @app.before_request
+    def add_once() -> None:
+        nonlocal is_added
+        with lock:
+            if not is_added:
+                is_added = True
+                names = [name for name, registered in app.blueprints.items() if registered is blueprint]
+                for name in names:
+                    app.before_request_funcs.setdefault(name, []).append(hook)
+                if not names:
+                    report_once(f"not_attached: the blueprint {blueprint.name} has a limit, but is not registered")
+
+
+def handle_denials(app: Flask | Blueprint) -> None:
+    """Turns the denials that views raise into 429 responses."""
+    for raised in (RateLimited, RateLimitException):
+        if raised not in app.error_handler_spec[None][None]:
+            app.register_error_handler(raised, rate_limited)
+    if isinstance(app, Blueprint):
+        app.record_once(lambda state: catch_denials(state.app))
+    else:
+        catch_denials(app)
+
+
+def catch_denials(app: Any) -> None:
+    """Routes a view's RateLimited to Flask's own handlers. Extensions such as Flask-RESTful would respond with 500."""
+    dispatch = app.dispatch_request
+    if hasattr(dispatch, "catches_denials"):
+        return
+
+    def dispatch_request(*context: Any) -> Any:
+        try:
+            return dispatch(*context)
+        except AnsweredRequest as raised:
+            return raised.response
+        except (RateLimited, RateLimitException) as raised:
+            return type(app).handle_user_exception(app, *context, raised)
+
+    vars(dispatch_request)["catches_denials"] = True
+    app.dispatch_request = dispatch_request
+
+
+def bypass_error_handlers(app: Any) -> None:
+    """Sends the response of an `AnsweredRequest`, which error handlers and extensions would replace or report.
+
+    Extensions such as Flask-RESTful wrap the same two methods. This runs after setup, so it wraps theirs.
+    """
+    if app in bypassing_apps:
+        return
+
+    def bypass(handle: Callable[..., Any], finish: Callable[..., Any]) -> Callable[..., Any]:
+        def handle_exception(*arguments: Any) -> Any:
+            *context, raised = arguments
+            if not isinstance(raised, AnsweredRequest):
+                try:
+                    return handle(*arguments)
+                except AnsweredRequest as of_handler:
+                    raised = of_handler
+            return finish(*context, raised.response)
+
+        return handle_exception
+
+    app.handle_user_exception = bypass(app.handle_user_exception, lambda *arguments: arguments[-1])
+    app.handle_exception = bypass(
+        app.handle_exception, functools.partial(app.finalize_request, from_error_handler=True)
+    )
+    bypassing_apps.add(app)
+
+
+def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
+    """Wraps a function so that each call is checked first."""
+
+    @functools.wraps(view)
+    def limited(*args: P.args, **options: P.kwargs) -> Any:
+        if not has_request_context():
+            name = getattr(view, "__qualname__", view)
+            raise RuntimeError(f"{name} has @limit.flask, but was called outside a Flask request. {FOR_ONE_VIEW}")
+        exchange, flask_request = current(function=view)
+        first_charge, earlier = len(exchange.charges), exchange.denial
+        if denial := run(limit.decide(flask_request, exchange)):
+            # The limit may have been attached after this request started.
+            bypass_error_handlers(cast(Any, current_app)._get_current_object())
+            answered = AnsweredRequest(denial)
+            # A decorator above a route's limit may rewrite the response of its denial.
+            own = None if flask_request.is_on_way_in() else answered.response
+            exchange.withdraw(Withdrawn(denial, answered.code or denial.status, own), earlier)
+            # For a WSGI middleware around Flask, which sees no response object.
+            after_this_request(exchange.recognize)
+            # Not returned: the caller may not be Flask, and would take the response for a truthy result.
+            raise answered
+        try:
+            # In an async view, the caller awaits an async function itself.
+            return (view if is_loop_running() else current_app.ensure_sync(view))(*args, **options)
+        finally:
+            exchange.mark_served(first_charge)
+
+    if HAS_SIGNALS:
+        request_started.connect(bypass_error_handlers)
+        request_started.connect(check_order)
+    limit._mark(limited)
+    for function in layers(view):
+        wrappers[function] = weakref.ref(limited)
+    return cast(Callable[P, R], limited)
+
+
+def check_order(app: Flask) -> None:
+    """On an application's first request, warns of views that were routed before their limit was applied."""
+    if app in checked_apps:
+        return
+    checked_apps.add(app)
+    routed = {function for view in app.view_functions.values() for function in layers(view)}
+    for endpoint, view in app.view_functions.items():
+        if inspect.isfunction(view) and view in wrappers and wrappers[view]() not in routed:
+            report_once(f"not_attached: a limit of the view {endpoint} is off. Write @limit.flask below the route")
+
+
+def layers(view: Any) -> Iterator[Any]:
+    """Yields a function and each function that its decorators wrap."""
+    while inspect.isfunction(view):
+        yield view
+        view = getattr(view, "__wrapped__", None)
+
+
+def check(limit: RateLimit, group: Flask | Blueprint) -> Response | None:
+    """Checks the current request against the limit of an application or blueprint. Returns the denial, if any."""
+    exchange, flask_request = current(group)
+    if limit._override_defaults and limit._is_waived(flask_request):
+        return None
+    denial = run(limit.decide(flask_request, exchange, True))
+    return None if denial is None else response_of(denial)
+
+
+def rate_limited(raised: Exception) -> Response:
+    """An error handler that turns `RateLimited` or `RateLimitException` into a 429 response.
+
+    `RateLimit.init_app` registers it. Otherwise call `app.register_error_handler(RateLimited, rate_limited)`.
+
+    Args:
+        raised: The exception that the view raised.
+    """
+    if isinstance(raised, (RefusedRequest, LimitedRequest)):
+        return default_response(raised.refusal)
+    exchange, flask_request = current()
+    return response_of(exchange.deny_raised(raised, flask_request), was_raised=True)
+
+
+def current(group: Flask | Blueprint | None = None, function: Any = None) -> tuple[Exchange, EnvironRequest]:
+    """Returns the current request's exchange, and the request in its framework-independent form."""
+    environ = request.environ
+    exchange = environ.get(NAME)
+    if exchange is None:
+        exchange = environ[NAME] = Exchange()
+        exchange.has_sender = exchange.will_flush = True
+        after_this_request(functools.partial(add_headers, exchange))
+        if not HAS_SIGNALS:
+            replace_signals(cast(Any, current_app)._get_current_object())
+    flask_request = FlaskRequest(environ, request)
+    flask_request.group, flask_request.function = group, function
+    return exchange, flask_request
+
+
+def add_headers(exchange: Exchange, response: Response) -> Response:
+    if exchange.withdrawn:
+        exchange.recognize(response)
+    if exchange.may_refund:
+        run(exchange.refund(response.status_code, False))
+    limit_headers = as_text(exchange.finalize())
+    exchange.stop_flushing()
+    if any(name.lower() in NAMES for name, _ in response.headers):
+        limit_headers = exchange.merge(limit_headers, response.headers)
+        response.headers.clear()
+    for name, value in limit_headers:
+        response.headers.add(name, value)
+    return response
+
+
+def settle_due_charges(_: object, **__: Any) -> None:
+    """Settles what `add_headers` did not: in debug and testing mode, a view's exception leaves no response."""
+    if exchange := request.environ.get(NAME):
+        exchange.stop_flushing()
+        if exchange.leases:
+            release(g.pop(LEASES, ()))
+
+
+if HAS_SIGNALS:
+    request_tearing_down.connect(settle_due_charges)
+
+
+def replace_signals(app: Flask) -> None:
+    """Does the work of the signals' receivers when an application first checks a limit."""
+    if app not in checked_apps:
+        check_order(app)
+        bypass_error_handlers(app)
+        app.teardown_request_funcs.setdefault(None, []).append(settle_due_charges)
+
+
+def response_of(denial: Denial, was_raised: bool = False) -> Response:
+    """Returns the response from `on_denied`, or else from an error handler, or else the default one."""
+    custom = denial.custom
+    if custom is None and denial.status == 429:
+        if handler := handler_for(429, TooManyRequests):
+            custom = current_app.ensure_sync(handler)(RefusedRequest(denial))
+        # Flask has already passed a raised denial to that handler.
+        elif not was_raised and (handler := handler_for(None, RateLimited)):
+            custom = current_app.ensure_sync(handler)(LimitedRequest(denial))
+    if not (callable(custom) or isinstance(custom, (str, bytes, dict, list, tuple, Iterator))):
+        return default_response(denial.with_custom_body())
+    # A copy, because the application may reuse its response, where our `Retry-After` would then pass for its own.
+    response = copy.copy(current_app.make_response(cast(Any, custom)))
+    response.headers = response.headers.copy()
+    has_status = isinstance(custom, tuple) and isinstance(custom[1], (int, str))
+    if response.status_code == 200 and not has_status:
+        response.status_code = denial.status
+    return response
+
+
+def handler_for(status: int | None, error: type[Exception]) -> Any:
+    """Returns the application's innermost handler for exactly this error. Flask's lookup also finds generic ones."""
+    handlers = current_app.error_handler_spec
+    for name in (*request.blueprints, None):
+        if (handler := handlers[name][status].get(error)) and (status or handler is not rate_limited):
+            return handler
+    return None
+
+
+def default_response(denial: Denial) -> Response:
+    return Response(denial.body, denial.status, content_type=denial.content_type)
