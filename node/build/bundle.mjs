@@ -41,10 +41,10 @@ function bundleForWorkers(runtime, setup, query) {
     setup(build) {
       build.onResolve({ filter: /^entry:/ }, ({ path }) => ({ path: path.slice("entry:".length), namespace: "entry" }));
       build.onLoad({ filter: /./, namespace: "entry" }, ({ path }) => ({
-        contents: `${sources[path]} import "./${setup}.js";`, resolveDir: join(node, "src"),
+        contents: `${sources[path]} import "./entry/${setup}.js";`, resolveDir: join(node, "src"),
       }));
-      build.onResolve({ filter: /\/setup-\w+\.js$/ }, ({ path }) => ({
-        path: join(node, "src", path.replace(/js$/, "ts")), sideEffects: true,
+      build.onResolve({ filter: /\/setup-\w+\.js$/ }, ({ path, resolveDir }) => ({
+        path: join(resolveDir, path.replace(/js$/, "ts")), sideEffects: true,
       }));
     },
   };
@@ -147,7 +147,7 @@ function separateEntry(name, format) {
 
 async function command(name) {
   await build({
-    entryPoints: [join(node, `src/entry-${name}.ts`)], outfile: join(dist, `${name}.mjs`), define,
+    entryPoints: [join(node, `src/entry/${name}.ts`)], outfile: join(dist, `${name}.mjs`), define,
     bundle: true, format: "esm", target: "es2022", platform: "node", charset: "utf8", logLevel: "warning",
   });
 }
@@ -187,9 +187,9 @@ function removeComments(file) {
 async function code() {
   writeFileSync(join(dist, "nothing.mjs"), "export default undefined;\n");
   for (const part of SEPARATE_PARTS) await bundle(`../dist/${part}.wasm`, `wasm-${part}.mjs`, "esm");
-  await bundle("entry-node.ts", "node.cjs", "cjs");
-  await bundle("entry-wasm.ts", "wasm.mjs", "esm");
-  await bundle("entry-wasm.ts", "wasm.cjs", "cjs");
+  await bundle("entry/node.ts", "node.cjs", "cjs");
+  await bundle("entry/wasm.ts", "wasm.mjs", "esm");
+  await bundle("entry/wasm.ts", "wasm.cjs", "cjs");
   await bundleForWorkers("workerd", "setup-workerd", "");
   // Vercel's edge runtime compiles a module if its path ends so.
   await bundleForWorkers("edge", "setup-worker", "?module");

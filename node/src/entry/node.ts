@@ -1,13 +1,13 @@
 // Node.js and Bun use the native addon, or WebAssembly if it is not installed.
-import module from "../dist/ratelimit.wasm";
-import { platform } from "./engine.js";
-import { addonPackages, findAddon, installAdvice, loadersFromBundle } from "./find-addon.js";
-import { useAddon } from "./native.js";
-import { warn } from "./warning.js";
-import { useWasm } from "./wasm.js";
+import module from "../../dist/ratelimit.wasm";
+import { platform } from "../engine.js";
+import { addonPackages, findAddon, installAdvice, loadersFromBundle } from "../find-addon.js";
+import { useAddon } from "../native.js";
+import { warn } from "../warning.js";
+import { useWasm } from "../wasm.js";
 
-export * from "./index.js";
-export { default } from "./index.js";
+export * from "../index.js";
+export { default } from "../index.js";
 
 declare const require: (name: string) => unknown;
 
