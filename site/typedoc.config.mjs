@@ -44,7 +44,10 @@ export default {
   excludeInternal: true,
   excludeExternals: true,
   // Unexported types are documented if a public signature names them, except those of these files.
-  externalPattern: ["**/node_modules/**", "**/src/{internal,counts,sleepers,cloudflare-store,web/platform,concurrency/gate}.ts"],
+  externalPattern: [
+    "**/node_modules/**",
+    "**/src/{internal,limiter/counts,time/sleepers,stores/cloudflare-store,web/platform,concurrency/gate}.ts",
+  ],
   excludeProtected: true,
   disableSources: true,
   readme: "none",

@@ -1,5 +1,5 @@
 import type { Places } from "./concurrency/places.js";
-import type { Weak } from "./weak.js";
+import type { Weak } from "./engine/weak.js";
 
 /** What reopens the counters of a shared limiter. A store object is held weakly, because it may refer to the limiter. */
 export type Place = readonly [policies: string, name: string, store: string | Weak<object>, maxIdentities: number | undefined];

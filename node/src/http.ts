@@ -1,13 +1,13 @@
 // HTTP support for the middleware in `web/`. The core formats all headers and bodies; nothing here depends on a
 // framework.
-import { DECISION_LENGTH } from "./ffi.js";
-import { type Decision, numbers } from "./decision.js";
-import { engine } from "./engine.js";
-import { asWritten, checkOptions, wrongType } from "./error.js";
-import { areText, bytesOf, pack } from "./key.js";
-import { withHttp } from "./parts.js";
-import { type Policy, numbersOf } from "./policy.js";
-import { finalizer } from "./weak.js";
+import { DECISION_LENGTH } from "./engine/ffi.js";
+import { type Decision, numbers } from "./engine/decision.js";
+import { engine } from "./engine/engine.js";
+import { asWritten, checkOptions, wrongType } from "./engine/error.js";
+import { areText, bytesOf, pack } from "./engine/key.js";
+import { withHttp } from "./engine/parts.js";
+import { type Policy, numbersOf } from "./engine/policy.js";
+import { finalizer } from "./engine/weak.js";
 
 /** The values of a repeated header, in order. */
 export type Lines = readonly (string | Uint8Array)[];

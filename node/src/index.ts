@@ -1,24 +1,24 @@
-export { checkAll, consumeAll, type Decisions, type Part } from "./all.js";
-export { ManualClock, type Clock } from "./clock.js";
-export { Cluster, type ClusterOptions, type ClusterStatus } from "./cluster.js";
-export type { Decision, Kind } from "./decision.js";
-export type { Details } from "./error.js";
-export type { Held } from "./held.js";
-export type { Key, KeyLike } from "./key.js";
-export { Limiter, Limiter as default } from "./limiter.js";
+export { checkAll, consumeAll, type Decisions, type Part } from "./limiter/all.js";
+export { ManualClock, type Clock } from "./time/clock.js";
+export { Cluster, type ClusterOptions, type ClusterStatus } from "./stores/cluster.js";
+export type { Decision, Kind } from "./engine/decision.js";
+export type { Details } from "./engine/error.js";
+export type { Held } from "./limiter/held-permits.js";
+export type { Key, KeyLike } from "./engine/key.js";
+export { Limiter, Limiter as default } from "./limiter/limiter.js";
 export {
   DEFAULT_MAX_IDENTITIES, type BlockOptions, type ConsumeOptions, type Handle, type Options, type Restored, type Stats,
-} from "./options.js";
-export { pacedFetch, type PacedFetchOptions } from "./paced-fetch.js";
+} from "./limiter/options.js";
+export { pacedFetch, type PacedFetchOptions } from "./pacing/paced-fetch.js";
 export {
   fixedWindow, slidingWindow, tokenBucket,
   type FixedWindow, type Policy, type SlidingWindow, type TokenBucket, type Window,
-} from "./policy.js";
+} from "./engine/policy.js";
 /** @internal */
 export * as internal from "./internal.js";
-export { RateLimited } from "./rate-limited.js";
-export { redisThrough, type RedisThroughOptions } from "./redis-through.js";
-export { shared, type SharedLimiter, type SharedOptions } from "./shared.js";
-export type { ClientStore, Increment } from "./stores.js";
-export type { Usage } from "./usage.js";
-export { onWarning, type Warning } from "./warning.js";
+export { RateLimited } from "./limiter/rate-limited.js";
+export { redisThrough, type RedisThroughOptions } from "./stores/redis-through.js";
+export { shared, type SharedLimiter, type SharedOptions } from "./stores/shared.js";
+export type { ClientStore, Increment } from "./stores/stores.js";
+export type { Usage } from "./limiter/usage.js";
+export { onWarning, type Warning } from "./engine/warning.js";

@@ -1,20 +1,20 @@
 // What the other entry points need from this package. `index.ts` exports it under one non-public name, so that
 // middleware and the program's own limiters run on the same engine.
-export { countsOnly, isOwn, isShared, maxHoldMs, originalOf, sharesCounters, undo } from "./any-limiter.js";
+export { countsOnly, isOwn, isShared, maxHoldMs, originalOf, sharesCounters, undo } from "./limiter/any-limiter.js";
 export { attached } from "./attached.js";
-export { callAsync, calls, drainEvents, PendingCall, result } from "./calls.js";
-export { Counts, countsOf } from "./counts.js";
-export { engine, hot, platform } from "./engine.js";
-export { asWritten, checkOptions, misuse, show, wrongType } from "./error.js";
+export { callAsync, calls, drainEvents, PendingCall, result } from "./time/calls.js";
+export { Counts, countsOf } from "./limiter/counts.js";
+export { engine, hot, platform } from "./engine/engine.js";
+export { asWritten, checkOptions, misuse, show, wrongType } from "./engine/error.js";
 export { client, headerKey, makeClient, missingKey, refunds, respond, template, termsOf } from "./http.js";
-export { readKey } from "./key.js";
-export { Limiter } from "./limiter.js";
-export { adopt, checkClock, expectSeveralPolicies, hasFileStore, openStore } from "./open.js";
-export { checkWait } from "./options.js";
-export { load, withHttp, withStores } from "./parts.js";
-export { policiesOf } from "./policy.js";
-export { RateLimited } from "./rate-limited.js";
-export { isStore, shared } from "./shared.js";
-export { applyToRecord, recordStore } from "./stores.js";
-export { report } from "./warning.js";
-export { finalizer, weak } from "./weak.js";
+export { readKey } from "./engine/key.js";
+export { Limiter } from "./limiter/limiter.js";
+export { adopt, checkClock, expectSeveralPolicies, hasFileStore, openStore } from "./limiter/open.js";
+export { checkWait } from "./limiter/options.js";
+export { load, withHttp, withStores } from "./engine/parts.js";
+export { policiesOf } from "./engine/policy.js";
+export { RateLimited } from "./limiter/rate-limited.js";
+export { isStore, shared } from "./stores/shared.js";
+export { applyToRecord, recordStore } from "./stores/stores.js";
+export { report } from "./engine/warning.js";
+export { finalizer, weak } from "./engine/weak.js";

@@ -11,7 +11,7 @@ import { here, addonPackage } from "../build/platforms.mjs";
 const modules = join(import.meta.dirname, "node_modules");
 const bundled = join(modules, ".http.mjs");
 const source = join(import.meta.dirname, "../src");
-const names = ["engine", "wasm", "native", "http", "limiter", "policy"];
+const names = ["engine/engine", "loader/wasm", "loader/native", "http", "limiter/limiter", "engine/policy"];
 await build({
   stdin: { contents: names.map((name) => `export * from "./${name}.js";`).join("\n"), resolveDir: source },
   outfile: bundled, bundle: true, format: "esm", target: "es2022", platform: "neutral", logLevel: "warning",

@@ -14,7 +14,7 @@ pub(crate) fn system() -> Clock {
 pub(crate) fn system() -> Clock {
     use wasm_bindgen::prelude::wasm_bindgen;
 
-    #[wasm_bindgen(raw_module = "../system-clock.js")]
+    #[wasm_bindgen(raw_module = "../time/system-clock.js")]
     extern "C" {
         #[wasm_bindgen(js_name = systemMs)]
         fn system_ms() -> f64;

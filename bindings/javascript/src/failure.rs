@@ -1,4 +1,4 @@
-//! Errors, in the format that `node/src/error.ts` parses.
+//! Errors, in the format that `node/src/engine/error.ts` parses.
 
 use crate::number::decimal;
 use alloc::boxed::Box;

@@ -1,8 +1,8 @@
-//! Keeps `node/src/ffi.ts` in sync with the slot constants of the FFI boundary.
+//! Keeps `node/src/engine/ffi.ts` in sync with the slot constants of the FFI boundary.
 
 use std::{env, fs, io};
 
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../node/src/ffi.ts");
+const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../node/src/engine/ffi.ts");
 
 #[test]
 fn typescript_has_the_same_numbers_and_names() -> io::Result<()> {
@@ -11,6 +11,6 @@ fn typescript_has_the_same_numbers_and_names() -> io::Result<()> {
     if env::var_os("RATELIMIT_WRITE").is_some() {
         fs::write(FILE, &text)?;
     }
-    assert_eq!(fs::read_to_string(FILE)?, text, "node/src/ffi.ts is not current: run `make fix-node`");
+    assert_eq!(fs::read_to_string(FILE)?, text, "node/src/engine/ffi.ts is not current: run `make fix-node`");
     Ok(())
 }

@@ -20,8 +20,8 @@ pub(crate) fn read(numbers: &[f64]) -> Result<Vec<Policy>> {
     Ok(policies)
 }
 
-/// Decodes one policy: the zero-based algorithm number of `node/src/policy.ts`, then the capacity, the refill and its
-/// period, or the limit, the window's length and its code. The code is 0 for a plain window.
+/// Decodes one policy: the zero-based algorithm number of `node/src/engine/policy.ts`, then the capacity, the
+/// refill and its period, or the limit, the window's length and its code. The code is 0 for a plain window.
 fn read_one([algorithm, limit, second, third]: [f64; POLICY_LENGTH]) -> Result<Policy> {
     let number = u8::try_from(index(algorithm) + 1).unwrap_or(0);
     let of = |limit, window_ms, refill| {

@@ -3,7 +3,7 @@
 /// The array through which JavaScript and the hot calls exchange arguments and results.
 pub type Slots = [f64; SLOTS];
 
-/// Defines constants that are also generated into `node/src/ffi.ts`.
+/// Defines constants that are also generated into `node/src/engine/ffi.ts`.
 macro_rules! constants {
     ($(#[doc = $comment:literal] $visibility:vis const $name:ident: $type:ty = $value:expr;)*) => {
         $(#[doc = $comment] $visibility const $name: $type = $value;)*

@@ -14,7 +14,7 @@ pub struct Membership {
     cluster: ratelimit_any::Cluster,
 }
 
-/// The fields of `ClusterStatus` in `node/src/cluster.ts`. A leader of `None` is left out.
+/// The fields of `ClusterStatus` in `node/src/stores/cluster.ts`. A leader of `None` is left out.
 #[napi(object, object_from_js = false)]
 #[derive(Debug)]
 pub struct Status {

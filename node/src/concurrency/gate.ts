@@ -1,8 +1,8 @@
 // What middleware needs from a concurrency limit. It is not in `web/`, so only programs that have such a limit bundle it.
 import part from "../../dist/concurrency-http.wasm";
-import type { Decision } from "../decision.js";
+import type { Decision } from "../engine/decision.js";
+import type { Key } from "../engine/key.js";
 import { engine, load, misuse, platform, withHttp } from "../internal.js";
-import type { Key } from "../key.js";
 import { backgroundTimer, ignore, type Lease } from "./lease.js";
 
 /** A server that has not started to read a body after this time has discarded it. */

@@ -1,8 +1,9 @@
 // The entry point `ratelimit-rs/concurrency`. The rules are in the engine.
 import part from "../../dist/concurrency.wasm";
-import type { Counts } from "../counts.js";
-import type { Decision } from "../decision.js";
-import { ACQUIRE, CLOSE, IN_FLIGHT } from "../ffi.js";
+import type { Decision } from "../engine/decision.js";
+import { ACQUIRE, CLOSE, IN_FLIGHT } from "../engine/ffi.js";
+import type { KeyLike } from "../engine/key.js";
+import type { Policy } from "../engine/policy.js";
 import {
   adopt,
   attached,
@@ -24,11 +25,10 @@ import {
   withStores,
   wrongType,
 } from "../internal.js";
-import type { KeyLike } from "../key.js";
-import type { OpenStore } from "../open.js";
-import type { Stats } from "../options.js";
-import type { Policy } from "../policy.js";
-import type { SharedOptions } from "../shared.js";
+import type { Counts } from "../limiter/counts.js";
+import type { OpenStore } from "../limiter/open.js";
+import type { Stats } from "../limiter/options.js";
+import type { SharedOptions } from "../stores/shared.js";
 import { Gate, rejectNextMiddleware } from "./gate.js";
 import { HeldLease, type Holder, type Lease, releaseAbandoned } from "./lease.js";
 import { nextId, Places } from "./places.js";

@@ -1,11 +1,12 @@
 // Leases, and the timers that renew them. The engine decides when.
-import type { CallTarget } from "../calls.js";
-import type { Counts } from "../counts.js";
-import type { Decision } from "../decision.js";
-import { OUTCOME, RELEASE, RENEW, RENEW_ALONE, SLEEPS } from "../ffi.js";
+
+import type { Decision } from "../engine/decision.js";
+import { OUTCOME, RELEASE, RENEW, RENEW_ALONE, SLEEPS } from "../engine/ffi.js";
+import type { SlidingWindow } from "../engine/policy.js";
+import type { Weak } from "../engine/weak.js";
 import { callAsync, finalizer, hot, PendingCall, platform, weak } from "../internal.js";
-import type { SlidingWindow } from "../policy.js";
-import type { Weak } from "../weak.js";
+import type { Counts } from "../limiter/counts.js";
+import type { CallTarget } from "../time/calls.js";
 import { startById } from "./places.js";
 
 /** A place in a concurrency limit. It is renewed until it is released or garbage-collected. */

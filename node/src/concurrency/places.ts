@@ -1,10 +1,11 @@
 // The engine's side of a concurrency limit.
-import type { Counts } from "../counts.js";
-import { CLEAR, COST, FREE, IS_LIST, LEASE, LIMITER, NOW, OPERATION, PLACES, TIMEOUT } from "../ffi.js";
+
+import { CLEAR, COST, FREE, IS_LIST, LEASE, LIMITER, NOW, OPERATION, PLACES, TIMEOUT } from "../engine/ffi.js";
+import type { KeyLike } from "../engine/key.js";
+import type { Weak } from "../engine/weak.js";
 import { attached, callAsync, finalizer, hot, result, weak } from "../internal.js";
-import type { KeyLike } from "../key.js";
-import type { SharedLimiter } from "../shared.js";
-import type { Weak } from "../weak.js";
+import type { Counts } from "../limiter/counts.js";
+import type { SharedLimiter } from "../stores/shared.js";
 
 /** Returns an ID for a limit or a lease. None is reused, so a second release does nothing. */
 export const nextId = (): number => ++attached.lastLeaseId;

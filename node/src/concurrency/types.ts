@@ -1,8 +1,8 @@
 // The public types of concurrency limits.
-import type { KeyLike } from "../key.js";
-import type { OnStoreError, Stats } from "../options.js";
-import type { SharedOptions } from "../shared.js";
-import type { Increment } from "../stores.js";
+import type { KeyLike } from "../engine/key.js";
+import type { OnStoreError, Stats } from "../limiter/options.js";
+import type { SharedOptions } from "../stores/shared.js";
+import type { Increment } from "../stores/stores.js";
 import type { Lease } from "./lease.js";
 
 /** Options of `concurrency`. */

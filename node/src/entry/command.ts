@@ -2,9 +2,9 @@
 // The CLI. It runs from the native addon or as WebAssembly, both built from the same program.
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { addonPackages, findAddon, installAdvice } from "../find-addon.js";
-import type { Addon } from "../native.js";
-import { trustRootsOfNode } from "../roots.js";
+import { addonPackages, findAddon, installAdvice } from "../loader/find-addon.js";
+import type { Addon } from "../loader/native.js";
+import { trustRootsOfNode } from "../loader/roots.js";
 
 declare const process: {
   readonly argv: string[];

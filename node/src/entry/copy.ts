@@ -3,7 +3,7 @@
 import { cpSync, existsSync, realpathSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
-import { addonPackages, installAdvice } from "../find-addon.js";
+import { addonPackages, installAdvice } from "../loader/find-addon.js";
 
 const USAGE = `usage: ratelimit-rs-copy DIRECTORY
 

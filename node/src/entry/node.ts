@@ -1,10 +1,10 @@
 // Node.js and Bun use the native addon, or WebAssembly if it is not installed.
 import module from "../../dist/ratelimit.wasm";
-import { platform } from "../engine.js";
-import { addonPackages, findAddon, installAdvice, loadersFromBundle } from "../find-addon.js";
-import { useAddon } from "../native.js";
-import { warn } from "../warning.js";
-import { useWasm } from "../wasm.js";
+import { platform } from "../engine/engine.js";
+import { addonPackages, findAddon, installAdvice, loadersFromBundle } from "../loader/find-addon.js";
+import { useAddon } from "../loader/native.js";
+import { warn } from "../engine/warning.js";
+import { useWasm } from "../loader/wasm.js";
 
 export * from "../index.js";
 export { default } from "../index.js";

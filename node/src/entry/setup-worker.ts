@@ -1,8 +1,8 @@
 // Starts the package in edge workers. They cannot compile WebAssembly, so they import a precompiled module.
 import module from "../../dist/ratelimit.wasm";
-import { type RequestContext, platform } from "../engine.js";
-import { useRequestCalls } from "../request-calls.js";
-import { useWasm } from "../wasm.js";
+import { type RequestContext, platform } from "../engine/engine.js";
+import { useRequestCalls } from "../time/request-calls.js";
+import { useWasm } from "../loader/wasm.js";
 
 // Next compiles the module in another realm, and wasm-bindgen would mistake it for bytes.
 useWasm(Object.setPrototypeOf(module, WebAssembly.Module.prototype));

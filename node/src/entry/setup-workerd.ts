@@ -1,5 +1,5 @@
 // Starts the package in Cloudflare Workers.
-import { type RequestContext, platform } from "../engine.js";
+import { type RequestContext, platform } from "../engine/engine.js";
 import "./setup-worker.js";
 
 // Miniflare's `modules: true` requires a literal name. The second argument keeps esbuild from resolving that name, which

@@ -1,7 +1,7 @@
 // The entry point for browsers, Deno and other runtimes that can compile WebAssembly. The module is inlined, so nothing
 // is fetched.
 import module from "../../dist/ratelimit.wasm";
-import { useWasm } from "../wasm.js";
+import { useWasm } from "../loader/wasm.js";
 
 export * from "../index.js";
 export { default } from "../index.js";

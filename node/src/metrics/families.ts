@@ -1,6 +1,6 @@
 // The metrics that both exporters report. Names, labels and descriptions are those of python/ratelimit/metrics.
-import type { ClusterStatus } from "../cluster.js";
-import type { Stats } from "../options.js";
+import type { ClusterStatus } from "../stores/cluster.js";
+import type { Stats } from "../limiter/options.js";
 import { type Limiters, type Measured, limitersByName } from "./limiters.js";
 
 /** A metric's values for one limiter, by the value of its own label. A metric without such a label uses `""`. */

@@ -1,7 +1,7 @@
 // Finds the limiters behind the names that the user has registered.
-import type { ClusterStatus } from "../cluster.js";
+import type { ClusterStatus } from "../stores/cluster.js";
 import { originalOf, wrongType } from "../internal.js";
-import type { Stats } from "../options.js";
+import type { Stats } from "../limiter/options.js";
 
 /**
  * What to report, keyed by the value of the `limiter` label. A value is a `Limiter`, a limiter from `shared`, a

@@ -1,6 +1,7 @@
 // The entry point `ratelimit-rs/testing`.
-import type { Clock } from "../clock.js";
+
 import { checkClock, checkOptions, wrongType } from "../internal.js";
+import type { Clock } from "../time/clock.js";
 import { clearLimits as clearMiddleware, disableLimits as disableMiddleware } from "../web/testing.js";
 import { clearMemory, turnOn } from "./switches.js";
 

@@ -1,7 +1,7 @@
 // Diverts the calls of all limiters to stand-ins. It replaces two getters, so other programs have no code for it.
 import part from "../../dist/testing.wasm";
-import type { Clock } from "../clock.js";
 import { attached, Counts, calls, drainEvents, engine, load, withStores } from "../internal.js";
+import type { Clock } from "../time/clock.js";
 
 /** One call of a helper that is in effect. Without a clock it disables. */
 interface Switch {

@@ -1,8 +1,8 @@
 // Tracks the permits that a request took, across nested middleware.
 import type { Gate, RequestLease } from "../concurrency/gate.js";
-import type { Decision } from "../decision.js";
+import type { Decision } from "../engine/decision.js";
 import type { Header } from "../http.js";
-import type { Key } from "../key.js";
+import type { Key } from "../engine/key.js";
 import { countsOnly, isOwn, misuse, refunds, undo } from "../internal.js";
 import { warnOfSharedCounters } from "./dry-run.js";
 import type { RefundIf, RequestLimiter } from "./options.js";

@@ -1,5 +1,5 @@
 // The Durable Object that stores counters. The core makes the decisions; this class persists the resulting records.
-import type { RecordRequest } from "../stores.js";
+import type { RecordRequest } from "../stores/stores.js";
 import { applyToRecord } from "../internal.js";
 
 /** The subset of Cloudflare's `DurableObjectStorage` that is used here. */

@@ -1,8 +1,8 @@
 // The options of express-rate-limit and hono-rate-limiter that shape the response. Both libraries have the same ones.
-import type { Decision } from "../decision.js";
+import type { Decision } from "../engine/decision.js";
 import type { Header } from "../http.js";
-import type { Key } from "../key.js";
-import type { FixedWindow, Policy } from "../policy.js";
+import type { Key } from "../engine/key.js";
+import type { FixedWindow, Policy } from "../engine/policy.js";
 import { wrongType } from "../internal.js";
 import type { Taken } from "./charges.js";
 import { checkTypes } from "./options.js";

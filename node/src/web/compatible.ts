@@ -1,6 +1,6 @@
 // Compatibility with express-rate-limit. Options with the same meaning are accepted; the others throw an error that
 // names the replacement.
-import type { FixedWindow } from "../policy.js";
+import type { FixedWindow } from "../engine/policy.js";
 import { Limiter, asWritten, misuse, show, wrongType } from "../internal.js";
 import { type Addresses, addressesOf } from "./address.js";
 import type { ReadKey } from "./key.js";

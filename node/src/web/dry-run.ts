@@ -1,6 +1,6 @@
 // What a dry run reports: the requests that it would deny, and counters that it shares with an enforcing limit.
 import { report, sharesCounters } from "../internal.js";
-import type { Key } from "../key.js";
+import type { Key } from "../engine/key.js";
 import type { Charge } from "./charges.js";
 import type { Warn } from "./warnings.js";
 

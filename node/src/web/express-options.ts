@@ -1,7 +1,7 @@
 // The options of express-rate-limit that need Express's response object.
 import type { NextFunction, Request, Response } from "express";
-import type { Decision } from "../decision.js";
-import type { Policy } from "../policy.js";
+import type { Decision } from "../engine/decision.js";
+import type { Policy } from "../engine/policy.js";
 import type { Taken } from "./charges.js";
 import {
   type OptionsUsed, type RateLimitInfo, type ResponseOptions, countHeaders, draftHeaders, infoOf, optionsUsed,

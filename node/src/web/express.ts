@@ -3,15 +3,15 @@
 import type { NextFunction, Request, RequestHandler, Response } from "express";
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
-import type { KeyLike } from "../key.js";
-import type { SharedLimiter } from "../shared.js";
+import type { KeyLike } from "../engine/key.js";
+import type { SharedLimiter } from "../stores/shared.js";
 import { countsOnly } from "../internal.js";
 import { Addresses } from "./address.js";
 import { attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleLimit, bySubnet, withDefaults } from "./compatible.js";
 import { type ExpressOptions, decided, translate, unlimited } from "./express-options.js";
-import { holdForRefunds } from "./hold.js";
+import { holdForRefunds } from "./hold-response.js";
 import { byIp } from "./key.js";
 import { dropIfDisconnected, releaseLater } from "./leases.js";
 import type { Denial } from "./limit.js";

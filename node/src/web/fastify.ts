@@ -1,12 +1,12 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
 import { finished } from "node:stream";
-import type { Decision } from "../decision.js";
+import type { Decision } from "../engine/decision.js";
 import { misuse, wrongType } from "../internal.js";
 import { type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleOptions, isCompatible } from "./compatible.js";
 import { isWindowed, withLimit } from "./fastify-options.js";
-import { holdForRefunds } from "./hold.js";
+import { holdForRefunds } from "./hold-response.js";
 import { dropIfDisconnected, releaseLater, watchOf } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { namedLimitsOf } from "./named.js";

@@ -1,5 +1,5 @@
 // Limits for handlers that take a `Request` and return a `Response`, on any platform.
-import type { Decision } from "../decision.js";
+import type { Decision } from "../engine/decision.js";
 import { wrongType } from "../internal.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";

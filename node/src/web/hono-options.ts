@@ -1,7 +1,7 @@
 // The options of hono-rate-limiter that need Hono's context.
 import type { Context, Next } from "hono";
-import type { Decision } from "../decision.js";
-import type { Policy } from "../policy.js";
+import type { Decision } from "../engine/decision.js";
+import type { Policy } from "../engine/policy.js";
 import { misuse } from "../internal.js";
 import type { Taken } from "./charges.js";
 import {

@@ -1,5 +1,5 @@
 import type { ClientOptions } from "../http.js";
-import type { Key, KeyLike } from "../key.js";
+import type { Key, KeyLike } from "../engine/key.js";
 import { headerKey, readKey, wrongType } from "../internal.js";
 import { addressesOf } from "./address.js";
 import type { Options } from "./options.js";

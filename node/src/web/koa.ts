@@ -1,9 +1,9 @@
 import type { Context, Middleware } from "koa";
-import type { Decision } from "../decision.js";
+import type { Decision } from "../engine/decision.js";
 import type { Header } from "../http.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { holdForRefunds } from "./hold.js";
+import { holdForRefunds } from "./hold-response.js";
 import { CLIENT_CLOSED, dropIfDisconnected, releaseLater, watchOf } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { node, refundLater, sendOneRetryAfter, setHeaders } from "./node.js";

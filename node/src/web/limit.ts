@@ -1,8 +1,8 @@
 import type { Gate } from "../concurrency/gate.js";
-import type { Decision } from "../decision.js";
+import type { Decision } from "../engine/decision.js";
 import type { Refusal, Template } from "../http.js";
-import type { Key } from "../key.js";
-import type { Policy } from "../policy.js";
+import type { Key } from "../engine/key.js";
+import type { Policy } from "../engine/policy.js";
 import { hasFileStore, isShared, maxHoldMs, missingKey, originalOf, respond, template, termsOf } from "../internal.js";
 import { type Charge, type Charged, type Charges, type Taken, chargesOf } from "./charges.js";
 import { logDryRun } from "./dry-run.js";

@@ -1,5 +1,5 @@
 // Creates the limiters of middleware, and detects setups that cannot limit anything.
-import type { Policy } from "../policy.js";
+import type { Policy } from "../engine/policy.js";
 import { Limiter, countsOnly, isShared, misuse, originalOf, shared, wrongType } from "../internal.js";
 import type { LimitOptions, RequestLimiter } from "./options.js";
 import { register } from "./testing.js";

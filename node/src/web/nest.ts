@@ -7,12 +7,12 @@ import {
 import { FILTER_CATCH_EXCEPTIONS } from "@nestjs/common/constants.js";
 import { APP_FILTER, APP_GUARD, APP_INTERCEPTOR, ApplicationConfig, Reflector } from "@nestjs/core";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Decision } from "../decision.js";
+import type { Decision } from "../engine/decision.js";
 import type { Refusal } from "../http.js";
 import { checkOptions, misuse, wrongType } from "../internal.js";
 import { type Arguments, type AttachedLimit, attach, measurable } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { holdForRefunds } from "./hold.js";
+import { holdForRefunds } from "./hold-response.js";
 import { CLIENT_CLOSED, dropIfDisconnected, releaseLater } from "./leases.js";
 import { NamedLimits, namedLimitsOf } from "./named.js";
 import { checkTrust, node, refundLater, routeName, sendDenial, sendOneRetryAfter, setHeaders } from "./node.js";

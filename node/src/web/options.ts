@@ -1,11 +1,11 @@
-import type { Clock } from "../clock.js";
+import type { Clock } from "../time/clock.js";
 import type { Gate } from "../concurrency/gate.js";
 import type { Concurrency } from "../concurrency/types.js";
-import type { Decision } from "../decision.js";
+import type { Decision } from "../engine/decision.js";
 import type { TermsOptions } from "../http.js";
-import type { Key } from "../key.js";
-import type { Policy } from "../policy.js";
-import type { SharedOptions } from "../shared.js";
+import type { Key } from "../engine/key.js";
+import type { Policy } from "../engine/policy.js";
+import type { SharedOptions } from "../stores/shared.js";
 import { checkOptions, isStore, misuse, refunds, show, wrongType } from "../internal.js";
 import type { KeySource } from "./key.js";
 import type { Policies } from "./limiters.js";

@@ -1,4 +1,4 @@
-import type { Policy } from "../policy.js";
+import type { Policy } from "../engine/policy.js";
 import type { Taken } from "./charges.js";
 import type { Options } from "./options.js";
 import type { Warn } from "./warnings.js";

@@ -109,7 +109,8 @@ function compile(name, text) {
 }
 
 test("the examples in doc comments run", async () => {
-  const sources = ["clock", "limiter", "policy", "shared", "warning"].map((name) => join(root, "node/src", `${name}.ts`));
+  const sources = ["time/clock", "limiter/limiter", "engine/policy", "stores/shared", "engine/warning"]
+    .map((name) => join(root, "node/src", `${name}.ts`));
   const programs = sources.flatMap((source) => documented(readFileSync(source, "utf8")));
   assert.ok(programs.length >= 6, `${programs.length} examples`);
   await Promise.all(programs.map(run));

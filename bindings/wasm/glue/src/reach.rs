@@ -8,7 +8,7 @@ use std::ops::Range;
 use walrus::{ExportItem, Module};
 use wasmparser::{KnownCustom, Linking, Parser, Payload, RelocationType, SymbolInfo};
 
-/// One file of the module. `node/src/parts.ts` loads it after its parent.
+/// One file of the module. `node/src/engine/parts.ts` loads it after its parent.
 pub struct Part {
     pub name: &'static str,
     /// An index into [`PARTS`], lower than its own.

@@ -1,9 +1,9 @@
 // Stores that are reached through a user-supplied function. Their logic is in the engine.
-import { integer, show, wrongType } from "./error.js";
-import { bytesOf } from "./key.js";
-import { withRecords, withStores } from "./parts.js";
+import { integer, show, wrongType } from "../engine/error.js";
+import { bytesOf } from "../engine/key.js";
+import { withRecords, withStores } from "../engine/parts.js";
 import { type Sender, register } from "./senders.js";
-import { report } from "./warning.js";
+import { report } from "../engine/warning.js";
 
 /**
  * A custom store: a function that atomically increments the counter of a key in a window, like Redis's `INCR`.

@@ -1,7 +1,7 @@
 // Runs the JavaScript callbacks of stores on behalf of the engine.
-import { hooks, drainEvents } from "./calls.js";
-import { engine, platform } from "./engine.js";
-import { type Weak, finalizer, weak } from "./weak.js";
+import { hooks, drainEvents } from "../time/calls.js";
+import { engine, platform } from "../engine/engine.js";
+import { type Weak, finalizer, weak } from "../engine/weak.js";
 
 /** Sends a request, given as its arguments, and returns the reply. */
 export type Sender = (args: string[]) => Promise<string>;

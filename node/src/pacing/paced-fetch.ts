@@ -1,16 +1,16 @@
 // A `fetch` that waits for permits, and pauses when the server asks.
-import pausePart from "../dist/pause.wasm";
-import { countsOf } from "./counts.js";
-import { type Details, checkOptions, integer, invalid, show, wrongType } from "./error.js";
+import pausePart from "../../dist/pause.wasm";
+import { countsOf } from "../limiter/counts.js";
+import { type Details, checkOptions, integer, invalid, show, wrongType } from "../engine/error.js";
 import { FetchArguments, type Input, parse } from "./fetch-arguments.js";
 import { type Fetch, markPaced, overGlobalFetch } from "./global-fetch.js";
-import { type KeyLike, checkKey, pack, readKey } from "./key.js";
-import type { Limiter } from "./limiter.js";
-import { checkWait } from "./options.js";
-import { load } from "./parts.js";
-import { RateLimited } from "./rate-limited.js";
-import type { SharedLimiter } from "./shared.js";
-import { report } from "./warning.js";
+import { type KeyLike, checkKey, pack, readKey } from "../engine/key.js";
+import type { Limiter } from "../limiter/limiter.js";
+import { checkWait } from "../limiter/options.js";
+import { load } from "../engine/parts.js";
+import { RateLimited } from "../limiter/rate-limited.js";
+import type { SharedLimiter } from "../stores/shared.js";
+import { report } from "../engine/warning.js";
 
 type FromRequest<T> = T | ((request: Request) => T | PromiseLike<T>);
 

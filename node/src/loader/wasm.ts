@@ -1,9 +1,9 @@
 // Runs the package on the WebAssembly module.
-import { SLOTS } from "./ffi.js";
-import { type Hot, hot, install, platform } from "./engine.js";
-import { errorOf } from "./error.js";
-import { Engine, connect, initSync } from "./generated/bindings.js";
-import { bytesOf, lengthOf, pack } from "./key.js";
+import { SLOTS } from "../engine/ffi.js";
+import { type Hot, hot, install, platform } from "../engine/engine.js";
+import { errorOf } from "../engine/error.js";
+import { Engine, connect, initSync } from "../generated/bindings.js";
+import { bytesOf, lengthOf, pack } from "../engine/key.js";
 
 /** The default size of the key buffer. UTF-8 needs at most three bytes per UTF-16 code unit. */
 const ROOM = 4096;

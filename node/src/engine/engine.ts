@@ -1,6 +1,6 @@
 // The FFI boundary between this package and its Rust code, for both the native addon and WebAssembly.
-import type { ClusterStatus } from "./cluster.js";
-import type { Engine as Generated } from "./generated/bindings.js";
+import type { ClusterStatus } from "../stores/cluster.js";
+import type { Engine as Generated } from "../generated/bindings.js";
 
 type CamelCased<Name> = Name extends `${infer Head}_${infer Rest}` ? `${Head}${Capitalize<CamelCased<Rest>>}` : Name;
 

@@ -3,11 +3,11 @@
 //
 // Wrangler uploads every part that an imported file names. A part that no middleware needs is therefore imported by the
 // file that uses it, and not here.
-import http from "../dist/http.wasm";
-import records from "../dist/records.wasm";
-import stores from "../dist/stores.wasm";
+import http from "../../dist/http.wasm";
+import records from "../../dist/records.wasm";
+import stores from "../../dist/stores.wasm";
 // A bundle without stores gets nothing here.
-import waiting from "../dist/waiting.wasm?stores";
+import waiting from "../../dist/waiting.wasm?stores";
 import { type Engine, engine, platform } from "./engine.js";
 import { fail } from "./error.js";
 

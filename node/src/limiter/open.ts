@@ -1,12 +1,12 @@
 // Opens limiters in the engine.
-import { ManualClock } from "./clock.js";
+import { ManualClock } from "../time/clock.js";
 import { Counts } from "./counts.js";
-import { type Native, engine, platform } from "./engine.js";
-import { BLOCK_RANGE, asWritten, checkOptions, duration, fail, integer, misuse, wrongType } from "./error.js";
-import { pack } from "./key.js";
+import { type Native, engine, platform } from "../engine/engine.js";
+import { BLOCK_RANGE, asWritten, checkOptions, duration, fail, integer, misuse, wrongType } from "../engine/error.js";
+import { pack } from "../engine/key.js";
 import type { Handle, Options } from "./options.js";
-import { type Policies, numbersOf } from "./policy.js";
-import { report, flushWarnings } from "./warning.js";
+import { type Policies, numbersOf } from "../engine/policy.js";
+import { report, flushWarnings } from "../engine/warning.js";
 
 /** Returns the addon, or throws an error that says how to get it. */
 export function native(field: string, what: string, instead = ""): Native {

@@ -1,16 +1,16 @@
 // Checks across several limiters: either all permits are taken, or none.
-import allPart from "../dist/all.wasm";
-import waitingPart from "../dist/waiting.wasm";
-import { type CallTarget, callAsync, poll, result, wait } from "./calls.js";
+import allPart from "../../dist/all.wasm";
+import waitingPart from "../../dist/waiting.wasm";
+import { type CallTarget, callAsync, poll, result, wait } from "../time/calls.js";
 import { countsOf } from "./counts.js";
-import type { Decision } from "./decision.js";
-import { checkOptions, integer, misuse, wrongType } from "./error.js";
-import { type Held, type PackedPart, hold } from "./held.js";
-import { type KeyLike, ownKey, pack, packKey } from "./key.js";
+import type { Decision } from "../engine/decision.js";
+import { checkOptions, integer, misuse, wrongType } from "../engine/error.js";
+import { type Held, type PackedPart, hold } from "./held-permits.js";
+import { type KeyLike, ownKey, pack, packKey } from "../engine/key.js";
 import { Limiter } from "./limiter.js";
 import { type ConsumeOptions, checkWait } from "./options.js";
-import { load } from "./parts.js";
-import type { SharedLimiter } from "./shared.js";
+import { load } from "../engine/parts.js";
+import type { SharedLimiter } from "../stores/shared.js";
 
 /**
  * One entry of `checkAll` or `consumeAll`: a limiter, a key and a cost in permits, which defaults to 1.

@@ -1,12 +1,12 @@
 // Settles the permits that `checkAll` or `consumeAll` took, at most once per part.
 import type { Decisions } from "./all.js";
-import { callAsync, poll, result } from "./calls.js";
+import { callAsync, poll, result } from "../time/calls.js";
 import { type Counts, countsOf } from "./counts.js";
-import { type Decision, given } from "./decision.js";
-import { engine } from "./engine.js";
-import { type Details, show } from "./error.js";
+import { type Decision, given } from "../engine/decision.js";
+import { engine } from "../engine/engine.js";
+import { type Details, show } from "../engine/error.js";
 import type { Limiter } from "./limiter.js";
-import type { SharedLimiter } from "./shared.js";
+import type { SharedLimiter } from "../stores/shared.js";
 
 /**
  * The result of `checkAll` or `consumeAll`, with methods that replace its estimated costs by the actual ones. Each part

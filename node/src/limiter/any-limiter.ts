@@ -1,8 +1,8 @@
 // Helpers for middleware, whose limiter may also be a user-defined object.
-import { callAsync, result } from "./calls.js";
+import { callAsync, result } from "../time/calls.js";
 import { countsOf } from "./counts.js";
-import type { Decision } from "./decision.js";
-import type { Key } from "./key.js";
+import type { Decision } from "../engine/decision.js";
+import type { Key } from "../engine/key.js";
 import { Limiter } from "./limiter.js";
 
 /** Returns whether the limiter uses a store, including the file store. */

@@ -1,5 +1,5 @@
 // The arguments of a `fetch` that is sent later than it was called.
-import { onAbort } from "./abort.js";
+import { onAbort } from "../time/abort.js";
 
 export type Input = string | URL | Request;
 

@@ -1,17 +1,17 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { checkMany } from "./batch.js";
-import { FAILED, OUTCOME, SATURATED } from "./ffi.js";
-import { poll, drainEvents, result } from "./calls.js";
+import { FAILED, OUTCOME, SATURATED } from "../engine/ffi.js";
+import { poll, drainEvents, result } from "../time/calls.js";
 import { Counts } from "./counts.js";
-import { type Decision, read } from "./decision.js";
-import { engine, hot } from "./engine.js";
-import { integer, misuse, wrongType } from "./error.js";
-import { type KeyLike, encode, isBytes } from "./key.js";
+import { type Decision, read } from "../engine/decision.js";
+import { engine, hot } from "../engine/engine.js";
+import { integer, misuse, wrongType } from "../engine/error.js";
+import { type KeyLike, encode, isBytes } from "../engine/key.js";
 import { native, openLocal, openShared } from "./open.js";
 import type { BlockOptions, ConsumeOptions, Handle, Options, Restored, Stats } from "./options.js";
-import type { Policy } from "./policy.js";
+import type { Policy } from "../engine/policy.js";
 import { type Usage, readUsage } from "./usage.js";
-import { report } from "./warning.js";
+import { report } from "../engine/warning.js";
 
 /**
  * An in-process rate limiter that tracks permits per key. It has up to four policies, all of which must allow a call.

@@ -1,15 +1,15 @@
-import { callAsync, poll, result } from "./calls.js";
+import { callAsync, poll, result } from "../time/calls.js";
 import type { ClusterStatus } from "./cluster.js";
-import type { Counts } from "./counts.js";
-import { type Decision, read } from "./decision.js";
-import { engine, hot, platform } from "./engine.js";
-import { integer } from "./error.js";
-import { OUTCOME } from "./ffi.js";
-import type { KeyLike } from "./key.js";
-import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
-import type { Policies, Policy } from "./policy.js";
+import type { Counts } from "../limiter/counts.js";
+import { type Decision, read } from "../engine/decision.js";
+import { engine, hot, platform } from "../engine/engine.js";
+import { integer } from "../engine/error.js";
+import { OUTCOME } from "../engine/ffi.js";
+import type { KeyLike } from "../engine/key.js";
+import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "../limiter/options.js";
+import type { Policies, Policy } from "../engine/policy.js";
 import type { SharedLimiter } from "./shared.js";
-import { type Usage, readUsage } from "./usage.js";
+import { type Usage, readUsage } from "../limiter/usage.js";
 
 /** The outcome of an allowed check. */
 const ALLOWED = 0;

@@ -1,6 +1,6 @@
-import type { Decision } from "./decision.js";
-import type { Details } from "./error.js";
-import type { KeyLike } from "./key.js";
+import type { Decision } from "../engine/decision.js";
+import type { Details } from "../engine/error.js";
+import type { KeyLike } from "../engine/key.js";
 
 /** The error of a paced request that got no permits, or of a job that got no place. Neither was started. */
 export class RateLimited extends Error implements Details {

@@ -1,4 +1,4 @@
-import type { Decision } from "./decision.js";
+import type { Decision } from "../engine/decision.js";
 
 /** What a key has used of one policy, as `usage` returns it. A blocked key shows its state at the end of the block. */
 export interface Usage {

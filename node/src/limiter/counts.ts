@@ -1,15 +1,15 @@
 // A handle to a limiter in the engine, behind both `Limiter` and `shared`. Its methods start a call and leave the
 // outcome in the slots.
-import { COST, FAILED, IS_LIST, LIMITER, NOW, OUTCOME, TIMEOUT } from "./ffi.js";
-import { type CallTarget, calls, poll, drainEvents, result, wait } from "./calls.js";
-import { type Clock, ManualClock } from "./clock.js";
-import { type Decision, given } from "./decision.js";
-import { engine, hot, platform } from "./engine.js";
-import { BLOCK_RANGE, asWritten, checkOptions, integer, misuse } from "./error.js";
-import { type KeyLike, encode, ownKey, packKey } from "./key.js";
+import { COST, FAILED, IS_LIST, LIMITER, NOW, OUTCOME, TIMEOUT } from "../engine/ffi.js";
+import { type CallTarget, calls, poll, drainEvents, result, wait } from "../time/calls.js";
+import { type Clock, ManualClock } from "../time/clock.js";
+import { type Decision, given } from "../engine/decision.js";
+import { engine, hot, platform } from "../engine/engine.js";
+import { BLOCK_RANGE, asWritten, checkOptions, integer, misuse } from "../engine/error.js";
+import { type KeyLike, encode, ownKey, packKey } from "../engine/key.js";
 import { type BlockOptions, type ConsumeOptions, type Stats, checkWait } from "./options.js";
-import { type Policies, type Policy, numbersOf, policiesOf } from "./policy.js";
-import { finalizer } from "./weak.js";
+import { type Policies, type Policy, numbersOf, policiesOf } from "../engine/policy.js";
+import { finalizer } from "../engine/weak.js";
 
 /** How many views per limiter the engine caches. An evicted view is recreated on its next use. */
 const MAX_VIEWS = 1024;

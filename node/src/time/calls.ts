@@ -3,12 +3,12 @@ import { onAbort } from "./abort.js";
 import { clearAlarm, setAlarm } from "./alarm.js";
 import {
   CALL, CONTINUED, COUNTED, FAILED, LENGTH, LIST, NOW, NUMBER, OUTCOME, PART_DENIED, SLEEP, SLEEPS,
-} from "./ffi.js";
+} from "../engine/ffi.js";
 import { type ManualClock, sleepersOf } from "./clock.js";
-import { type Decision, read } from "./decision.js";
-import { engine, hot } from "./engine.js";
+import { type Decision, read } from "../engine/decision.js";
+import { engine, hot } from "../engine/engine.js";
 import type { Sleeper } from "./sleepers.js";
-import { report } from "./warning.js";
+import { report } from "../engine/warning.js";
 
 /** What a pending call needs from its limiters. */
 export interface CallTarget {

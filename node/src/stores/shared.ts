@@ -1,18 +1,18 @@
-import type { Clock } from "./clock.js";
+import type { Clock } from "../time/clock.js";
 import { type DurableNamespace, isNamespace, storeOf } from "./cloudflare-store.js";
 import { type Cluster, memberships, network } from "./cluster.js";
-import type { Counts } from "./counts.js";
-import type { Decision } from "./decision.js";
-import { platform } from "./engine.js";
-import { checkOptions, misuse, wrongType } from "./error.js";
-import type { KeyLike } from "./key.js";
-import { type OpenStore, adopt, checkClock, holdMsOf, openStore } from "./open.js";
-import type { BlockOptions, ConsumeOptions, OnStoreError, Stats } from "./options.js";
-import { withStores } from "./parts.js";
-import type { Policy } from "./policy.js";
+import type { Counts } from "../limiter/counts.js";
+import type { Decision } from "../engine/decision.js";
+import { platform } from "../engine/engine.js";
+import { checkOptions, misuse, wrongType } from "../engine/error.js";
+import type { KeyLike } from "../engine/key.js";
+import { type OpenStore, adopt, checkClock, holdMsOf, openStore } from "../limiter/open.js";
+import type { BlockOptions, ConsumeOptions, OnStoreError, Stats } from "../limiter/options.js";
+import { withStores } from "../engine/parts.js";
+import type { Policy } from "../engine/policy.js";
 import { StoredLimiter } from "./stored.js";
 import { ClientStore, type Increment, counterStore } from "./stores.js";
-import type { Usage } from "./usage.js";
+import type { Usage } from "../limiter/usage.js";
 
 /** Options of `shared`. */
 export interface SharedOptions {

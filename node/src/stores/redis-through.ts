@@ -1,8 +1,8 @@
 // The Redis store that sends its commands through the user's own client.
-import redis from "../dist/redis.wasm";
-import { checkOptions, show, wrongType } from "./error.js";
-import { isBytes } from "./key.js";
-import { load, withStores } from "./parts.js";
+import redis from "../../dist/redis.wasm";
+import { checkOptions, show, wrongType } from "../engine/error.js";
+import { isBytes } from "../engine/key.js";
+import { load, withStores } from "../engine/parts.js";
 import { type ClientStore, storeOf } from "./stores.js";
 
 /** Options of `redisThrough`. */

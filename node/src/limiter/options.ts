@@ -1,6 +1,6 @@
 // The options and results of limiters.
-import type { Clock } from "./clock.js";
-import { wrongType } from "./error.js";
+import type { Clock } from "../time/clock.js";
+import { wrongType } from "../engine/error.js";
 
 /**
  * What a check does while the store has failed: `"allow"` fails open, `"deny"` fails closed, and `"local"` falls back

@@ -1,4 +1,4 @@
-import { integer, invalid } from "./error.js";
+import { integer, invalid } from "../engine/error.js";
 import { Sleepers } from "./sleepers.js";
 
 /**

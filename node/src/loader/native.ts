@@ -1,7 +1,7 @@
 // Runs the package on the native addon.
-import { drainEvents } from "./calls.js";
-import { type Hot, type Native, hot, install, platform } from "./engine.js";
-import { errorOf } from "./error.js";
+import { drainEvents } from "../time/calls.js";
+import { type Hot, type Native, hot, install, platform } from "../engine/engine.js";
+import { errorOf } from "../engine/error.js";
 import { trustingRoots } from "./roots.js";
 
 declare const process: { readonly platform: string };

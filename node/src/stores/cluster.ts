@@ -1,8 +1,8 @@
-import { type CallTarget, callAsync, poll } from "./calls.js";
-import type { Native } from "./engine.js";
-import { checkOptions, duration, integer, invalid, wrongType } from "./error.js";
-import { pack } from "./key.js";
-import { native } from "./open.js";
+import { type CallTarget, callAsync, poll } from "../time/calls.js";
+import type { Native } from "../engine/engine.js";
+import { checkOptions, duration, integer, invalid, wrongType } from "../engine/error.js";
+import { pack } from "../engine/key.js";
+import { native } from "../limiter/open.js";
 
 /** Options of `Cluster.join`. */
 export interface ClusterOptions {

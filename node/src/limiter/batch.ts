@@ -1,11 +1,11 @@
 // Checks a batch of keys at a single timestamp.
-import { BATCH, OUTCOME, FAILED } from "./ffi.js";
-import { drainEvents, result } from "./calls.js";
+import { BATCH, OUTCOME, FAILED } from "../engine/ffi.js";
+import { drainEvents, result } from "../time/calls.js";
 import type { Counts } from "./counts.js";
-import { type Decision, read as readDecision } from "./decision.js";
-import { engine, hot } from "./engine.js";
-import { wrongType } from "./error.js";
-import { type KeyLike, areText, checkKey, encode, read, readKey } from "./key.js";
+import { type Decision, read as readDecision } from "../engine/decision.js";
+import { engine, hot } from "../engine/engine.js";
+import { wrongType } from "../engine/error.js";
+import { type KeyLike, areText, checkKey, encode, read, readKey } from "../engine/key.js";
 
 export function checkMany(counts: Counts, keys: readonly KeyLike[], cost: number): Decision[] {
   if (!Array.isArray(keys)) wrongType("keys", keys, "a list of keys");
