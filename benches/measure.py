@@ -44,6 +44,8 @@ BUILDS = {
         needs="cargo cc",
     ),
     "build-venv": steps.build(steps.venv("bench", "benches/requirements.txt"), needs="venv"),
+    # Node.js looks for packages only in a program's directory and its parents.
+    "build-npm-link": steps.build("ln -sfn ../../node/test/node_modules benches/javascript/node_modules", "build-npm"),
     "build-go": steps.build(
         # Go's cache does not notice another answer of pkg-config, but it notices these flags.
         """export CGO_CFLAGS="-O2 -I$RATELIMIT_PREFIX/include" PKG_CONFIG_PATH="$RATELIMIT_PREFIX/lib/pkgconfig"
@@ -66,23 +68,23 @@ class Part:
 
 
 RUST = '"$RATELIMIT_BUILT/ratelimit-bench"'
-STORES = "node node/test/bench-stores.mjs"
+STORES = "node benches/javascript/stores.mjs"
 PARTS = {
     "memory": Part(
         [
             "python benches/python/check.py",
-            "node node/test/bench.mjs",
+            "node benches/javascript/check.mjs",
             f"{RUST} speed",
             f"{RUST} memory",
             'LD_LIBRARY_PATH="$RATELIMIT_PREFIX/lib" "$BENCH/check-go"',
             "python benches/start.py",
         ],
-        "build-wheel build-npm build-go",
+        "build-wheel build-npm-link build-go",
         "Python limits Node.js rate-limiter-flexible Rust governor Go",
     ),
     "requests": Part(
-        ["python benches/python/web.py", "node node/test/bench-web.mjs", f"taskset -c 1 {RUST} http"],
-        "build-wheel build-npm",
+        ["python benches/python/web.py", "node benches/javascript/web.mjs", f"taskset -c 1 {RUST} http"],
+        "build-wheel build-npm-link",
         "slowapi flask-limiter express-rate-limit @fastify/rate-limit tower_governor",
     ),
     "stores": Part(
@@ -91,15 +93,17 @@ PARTS = {
             'python benches/python/in_redis.py "$REDIS_URL"',
             f'{STORES} redis-client "$REDIS_URL"',
         ],
-        "build-wheel build-npm",
+        "build-wheel build-npm-link",
         "Redis",
     ),
-    "redis": Part([f'{STORES} redis-server "$REDIS_SOCKET_URL"'], "build-npm", "Redis ioredis redis-gcra"),
-    "postgres": Part([f'{STORES} postgres "$POSTGRES_URL"'], "build-npm", "PostgreSQL pg"),
-    "concurrency": Part(['node node/test/bench-concurrency.mjs "$REDIS_URL"'], "build-npm", "Redis redis-semaphore"),
+    "redis": Part([f'{STORES} redis-server "$REDIS_SOCKET_URL"'], "build-npm-link", "Redis ioredis redis-gcra"),
+    "postgres": Part([f'{STORES} postgres "$POSTGRES_URL"'], "build-npm-link", "PostgreSQL pg"),
+    "concurrency": Part(
+        ['node benches/javascript/concurrency.mjs "$REDIS_URL"'], "build-npm-link", "Redis redis-semaphore"
+    ),
     "edge": Part(
-        ["cd node/test/runtimes; node bench-edge.mjs"],
-        "build-npm build-runtimes",
+        ["node benches/javascript/edge.mjs"],
+        "build-npm-link build-runtimes",
         "esbuild miniflare hono-rate-limiter @upstash/ratelimit",
     ),
 }

@@ -3,6 +3,9 @@ import { build } from "esbuild";
 import { basename, join } from "node:path";
 import { Miniflare } from "miniflare";
 
+// For the benchmarks, which cannot resolve this directory's packages.
+export { Miniflare };
+
 /** Returns the modules of a worker, the main one first. */
 export async function bundleWorker(contents, { conditions = [], minify = false } = {}) {
   const { outputFiles } = await build({

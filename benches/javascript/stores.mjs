@@ -1,4 +1,4 @@
-// Checks in a store, beside a peer: `node bench-stores.mjs redis-server | redis-client | postgres URL`.
+// Checks in a store, beside a peer: `node stores.mjs redis-server | redis-client | postgres URL`.
 import Redis from "ioredis";
 import assert from "node:assert";
 import { execFileSync } from "node:child_process";
@@ -7,7 +7,7 @@ import pg from "pg";
 import flexible from "rate-limiter-flexible";
 import { shared } from "ratelimit-rs";
 import redisGcra from "redis-gcra";
-import { compare } from "./bench-rounds.mjs";
+import { compare } from "./rounds.mjs";
 
 const PEER = "rate-limiter-flexible";
 const [FIXED, PEERS_LIMIT] = ["1000000000/hour", { points: 1e9, duration: 3600 }];

@@ -1,7 +1,7 @@
 // CPU time of a check, the collector's included, and memory for a key. Each pair runs in a process of its own, so that
 // none is slow because of what another has left behind.
 import { execFileSync } from "node:child_process";
-import { compare, cpuSeconds, isWanted, report } from "./bench-rounds.mjs";
+import { compare, cpuSeconds, isWanted, report } from "./rounds.mjs";
 
 const [LIMIT, WINDOW_MS] = [1_000_000_000, 3_600_000];
 const [KEYS, MANY] = [10_000, 1_000_000];

@@ -5,9 +5,8 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { Miniflare } from "miniflare";
-import { compare, isWanted, report } from "../bench-rounds.mjs";
-import { bundleWorker } from "./workerd.mjs";
+import { bundleWorker, Miniflare } from "../../node/test/runtimes/workerd.mjs";
+import { compare, isWanted, report } from "./rounds.mjs";
 
 const EMPTY = `export default { fetch: () => new Response("hello") };`;
 const LIMITER = `import { Limiter } from "ratelimit-rs";
@@ -52,7 +51,10 @@ function upload(program) {
   const cwd = mkdtempSync(join(tmpdir(), "ratelimit-wrangler-"));
   try {
     mkdirSync(join(cwd, "node_modules"));
-    symlinkSync(join(import.meta.dirname, "../node_modules/ratelimit-rs"), join(cwd, "node_modules/ratelimit-rs"));
+    symlinkSync(
+      join(import.meta.dirname, "../../node/test/node_modules/ratelimit-rs"),
+      join(cwd, "node_modules/ratelimit-rs"),
+    );
     writeFileSync(join(cwd, "worker.js"), program);
     const env = {
       ...process.env,

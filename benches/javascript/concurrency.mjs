@@ -1,13 +1,13 @@
-// Acquire and release in a concurrency limit: `node bench-concurrency.mjs REDIS_URL`.
+// Acquire and release in a concurrency limit: `node concurrency.mjs REDIS_URL`.
 import assert from "node:assert";
 import Redis from "ioredis";
 import { Limiter, shared } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { Semaphore } from "redis-semaphore";
-import { compare } from "./bench-rounds.mjs";
+import { compare } from "./rounds.mjs";
 
 const store = process.argv[2];
-assert(store, "usage: node bench-concurrency.mjs REDIS_URL");
+assert(store, "usage: node concurrency.mjs REDIS_URL");
 const [PLACES, TURNS, POLICY] = [5, 6, "1000000000/hour"];
 const keys = Array.from({ length: 1000 }, (_, index) => `user:${index}`);
 const job = () => {};

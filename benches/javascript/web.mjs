@@ -3,7 +3,7 @@ import assert from "node:assert";
 import { fork } from "node:child_process";
 import { on, once } from "node:events";
 import { connect } from "node:net";
-import { isWanted, report, round, ROUNDS } from "./bench-rounds.mjs";
+import { isWanted, report, round, ROUNDS } from "./rounds.mjs";
 
 const LIMIT = 1_000_000_000;
 const [POLICY, WINDOW_MS] = [`${LIMIT}/hour`, 3_600_000];
