@@ -211,7 +211,7 @@ if IS_RELEASE:
 # In each group the longest steps come first.
 TEST = {
     "test-python": Step(pytest("--ignore tests/web"), "build-wheel", wants="redis-server openssl"),
-    "test-javascript": Step(node_test("."), "build-npm"),
+    "test-javascript": Step(node_test("fast"), "build-npm"),
     "test-redis": Step(
         ignored("needs redis", programs="--test redis --test stores"), "build-native", "redis-server openssl"
     ),
@@ -376,8 +376,8 @@ PACKAGES = {
     "check-npm": Step(
         f"""set -e; release="$CARGO_TARGET_DIR/npm-release"; rm -rf "$release/package"
         {NPM_BUILD} package "$release/package"
-        node node/test/check-release.mjs "$release/package" "$release/addon-here"
-        node node/test/check-publish.mjs "$release/package" "$release/addon-here" """,
+        node node/test/release/check-release.mjs "$release/package" "$release/addon-here"
+        node node/test/release/check-publish.mjs "$release/package" "$release/addon-here" """,
         "build-npm build-wasi build-addon",
         "redis-server",
     ),
@@ -403,7 +403,7 @@ PACKAGES = {
     ),
     "check-oldest-javascript": Step(node_test("oldest"), "build-npm build-npm-oldest"),
     "check-npm-git": Step(
-        "node node/test/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=BUILD_LIMIT_S
+        "node node/test/release/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=BUILD_LIMIT_S
     ),
 }
 

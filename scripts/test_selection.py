@@ -63,5 +63,5 @@ class Selection(unittest.TestCase):
         scripts = [step.script for step in (steps.TEST | steps.REST | steps.PACKAGES).values()]
         files = subprocess.check_output(["git", "ls-files", "*.test.mjs"], cwd=ROOT / "node/test", text=True).split()
         self.assertTrue(files)
-        for directory in {Path(file).parent for file in files}:
-            self.assertIn(steps.node_test(str(directory)), scripts)
+        for directory in {Path(file).parts[0] for file in files}:
+            self.assertIn(steps.node_test(directory), scripts)

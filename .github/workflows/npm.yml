@@ -47,7 +47,7 @@ jobs:
     env:
       BUILD_AND_TEST: >-
         node node/build/main.mjs addon target/addon &&
-        node node/test/check-release.mjs target/package target/addon
+        node node/test/release/check-release.mjs target/package target/addon
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7

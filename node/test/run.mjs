@@ -1,24 +1,29 @@
 // Runs `node --test` on files and directories of node/test: `run.mjs [--OPTION=VALUE]... [PATH]...`.
-// It lists the files itself, because Node.js would search subdirectories and take every helper for a test.
+// It lists the files itself, because Node.js would take every helper for a test.
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { join, sep } from "node:path";
 
 process.chdir(import.meta.dirname);
 
 /** @type {(path: string) => boolean} */
 const isDirectory = (path) => existsSync(path) && statSync(path).isDirectory();
 
+/** @type {(name: string) => boolean} */
+const isGenerated = (name) => name === "node_modules" || name.startsWith("next-app-");
+
 /** @type {(directory: string) => string[]} */
 const testsIn = (directory) =>
-  readdirSync(directory)
-    .filter((name) => name.endsWith(".test.mjs"))
-    .map((name) => join(directory, name));
+  readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(directory, entry.name);
+    if (entry.isDirectory()) return isGenerated(entry.name) ? [] : testsIn(path);
+    return path.endsWith(".test.mjs") ? [path] : [];
+  });
 
 const given = process.argv.slice(2);
 const options = given.filter((word) => word.startsWith("-"));
 const paths = given.filter((word) => !word.startsWith("-"));
-const files = (paths.length > 0 ? paths : ["."]).flatMap((path) => (isDirectory(path) ? testsIn(path) : path));
+const files = (paths.length > 0 ? paths : ["fast"]).flatMap((path) => (isDirectory(path) ? testsIn(path) : path));
 if (files.length === 0) throw new Error(`${paths.join(", ")} has no file named *.test.mjs`);
 
 // With this variable Node.js takes three times as long to start, and the tests connect only to their own servers.
@@ -28,7 +33,8 @@ const defaults = ["--test-concurrency=2", "--test-reporter=spec", `--test-timeou
 const { status } = spawnSync(process.execPath, ["--test", ...defaults, ...options, ...files], { stdio: "inherit" });
 
 if (paths.length === 0) {
-  const others = readdirSync(".").filter((name) => isDirectory(name) && testsIn(name).length > 0);
+  const suites = new Set(testsIn(".").map((file) => file.split(sep)[0]));
+  const others = [...suites].filter((name) => name !== "fast");
   console.log(`\nNot run, because they need time, servers or more packages: node/test/{${others.join()}}.`);
   console.log("`make test-all` runs them, except oldest, which is part of `make release-check`.");
 }

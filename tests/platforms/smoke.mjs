@@ -9,7 +9,7 @@ import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
-import { replay, replayQuotas } from "../../node/test/replay.mjs";
+import { replay, replayQuotas } from "../../node/test/support/replay.mjs";
 
 // An emulated machine can take longer than the default deadline.
 const TIMEOUT_MS = 60_000;

@@ -51,7 +51,9 @@ def python(name: str, *traits: str) -> Framework:
 
 
 def node(name: str, *traits: str) -> Framework:
-    return Framework(lambda _: ["node", ROOT / "node/test/table-server.mjs", name], [*traits, "denials_are_errors"])
+    return Framework(
+        lambda _: ["node", ROOT / "node/test/support/table-server.mjs", name], [*traits, "denials_are_errors"]
+    )
 
 
 def go(folder: Path) -> Command:

@@ -5,9 +5,9 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
-import { startServer, until } from "../programs.mjs";
-import { freePort } from "../redis.mjs";
-import { ask, served, statuses } from "../servers.mjs";
+import { startServer, until } from "../support/programs.mjs";
+import { freePort } from "../support/redis.mjs";
+import { ask, served, statuses } from "../support/servers.mjs";
 
 const here = (path) => join(import.meta.dirname, path);
 const manifestOf = (name) => JSON.parse(readFileSync(here(`node_modules/${name}/package.json`)));

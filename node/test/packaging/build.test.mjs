@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { here } from "../../build/platforms.mjs";
 import { node, target } from "../../build/system.mjs";
-import { packed } from "../archives.mjs";
+import { packed } from "../support/archives.mjs";
 
 const scratch = mkdtempSync(join(tmpdir(), "ratelimit-build-"));
 after(() => rmSync(scratch, { recursive: true }));

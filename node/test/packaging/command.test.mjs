@@ -5,8 +5,8 @@ import { copyFileSync, linkSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { archiveForOtherPlatform } from "../archives.mjs";
-import { archives, project } from "../project.mjs";
+import { archiveForOtherPlatform } from "../support/archives.mjs";
+import { archives, project } from "../support/project.mjs";
 
 const run = promisify(execFile);
 const data = join(import.meta.dirname, "../../../tests/data");

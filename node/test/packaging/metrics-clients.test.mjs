@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import webpack from "webpack";
-import { modules, project } from "../project.mjs";
+import { modules, project } from "../support/project.mjs";
 
 const CLIENTS = ["prom-client", "@prometheus-io/client"];
 

@@ -8,9 +8,9 @@ import Anthropic from "@anthropic-ai/sdk";
 import { transformSync } from "esbuild";
 import OpenAI from "openai";
 import { Limiter, RateLimited, pacedFetch } from "ratelimit-rs";
-import { startApi } from "../paced-api.mjs";
-import { blocksOf, programOf } from "../pages.mjs";
-import { startRedis } from "../redis.mjs";
+import { startApi } from "../support/paced-api.mjs";
+import { blocksOf, programOf } from "../support/pages.mjs";
+import { startRedis } from "../support/redis.mjs";
 
 for (const Sdk of [OpenAI, Anthropic]) {
   test(`${Sdk.name} retries a 429 through the limiter, and retries and wraps a denial`, async (context) => {

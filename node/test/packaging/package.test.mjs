@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { publint } from "publint";
 import { build as vite } from "vite";
 import webpack from "webpack";
-import { archives, modules, project } from "../project.mjs";
+import { archives, modules, project } from "../support/project.mjs";
 
 const run = promisify(execFile);
 

@@ -6,9 +6,9 @@ import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { after, test as anyTest } from "node:test";
 import { transformSync } from "esbuild";
-import { blocksOf, pagesOf, programOf } from "../pages.mjs";
-import { modules, project } from "../project.mjs";
-import { freePort, startRedis } from "../redis.mjs";
+import { blocksOf, pagesOf, programOf } from "../support/pages.mjs";
+import { modules, project } from "../support/project.mjs";
+import { freePort, startRedis } from "../support/redis.mjs";
 
 const skip = process.platform !== "linux" && "NOT RUN: the manual's file store needs Linux";
 const test = (name, body) => anyTest(name, { skip }, body);

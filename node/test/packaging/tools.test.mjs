@@ -9,9 +9,9 @@ import { after, test } from "node:test";
 import { promisify } from "node:util";
 import webpack from "webpack";
 import { here, platformName } from "../../build/platforms.mjs";
-import { archives, modules, project } from "../project.mjs";
-import { startRedis } from "../redis.mjs";
-import { packed } from "../archives.mjs";
+import { archives, modules, project } from "../support/project.mjs";
+import { startRedis } from "../support/redis.mjs";
+import { packed } from "../support/archives.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill());

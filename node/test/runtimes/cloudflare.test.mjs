@@ -3,15 +3,15 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as native from "ratelimit-rs";
-import { until } from "../programs.mjs";
-import { LIMITS, answersOf } from "../store-calls.mjs";
+import { until } from "../support/programs.mjs";
+import { LIMITS, answersOf } from "../support/store-calls.mjs";
 import { startWorker } from "./workerd.mjs";
 
 const PROGRAM = `
   import * as api from "ratelimit-rs";
   import { RateLimitStore } from "ratelimit-rs/cloudflare";
   import { rateLimit } from "ratelimit-rs/fetch";
-  import { answersOf } from "../store-calls.mjs";
+  import { answersOf } from "../support/store-calls.mjs";
 
   export { RateLimitStore };
   export class WithoutSql extends RateLimitStore {}

@@ -5,8 +5,8 @@ import { get } from "node:http";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import Redis from "ioredis";
-import { until } from "../programs.mjs";
-import { startRedis } from "../redis.mjs";
+import { until } from "../support/programs.mjs";
+import { startRedis } from "../support/redis.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
 
 const program = (store) => `

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { startServer } from "../programs.mjs";
-import { startFront } from "../redis-front.mjs";
-import { startRedis } from "../redis.mjs";
+import { startServer } from "../support/programs.mjs";
+import { startFront } from "../support/redis-front.mjs";
+import { startRedis } from "../support/redis.mjs";
 import { target } from "../../build/system.mjs";
 import { startWorker } from "./workerd.mjs";
 

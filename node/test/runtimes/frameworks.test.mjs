@@ -8,9 +8,9 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { blocksOf, pagesOf } from "../pages.mjs";
-import { project } from "../project.mjs";
-import { freePort, startRedis } from "../redis.mjs";
+import { blocksOf, pagesOf } from "../support/pages.mjs";
+import { project } from "../support/project.mjs";
+import { freePort, startRedis } from "../support/redis.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));

@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { after, test } from "node:test";
-import { blocksOf, pagesOf } from "../pages.mjs";
-import { startFront } from "../redis-front.mjs";
-import { startRedis } from "../redis.mjs";
+import { blocksOf, pagesOf } from "../support/pages.mjs";
+import { startFront } from "../support/redis-front.mjs";
+import { startRedis } from "../support/redis.mjs";
 import { startWorker } from "./workerd.mjs";
 
 const redis = await startRedis();

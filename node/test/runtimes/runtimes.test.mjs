@@ -10,8 +10,8 @@ import { after, test } from "node:test";
 import { promisify } from "node:util";
 import { Miniflare } from "miniflare";
 import { chromium } from "playwright-core";
-import { LEAST_STEPS, vectors } from "../builds.mjs";
-import { compileFor, compiled, wasmModules } from "../wasm-parts.mjs";
+import { LEAST_STEPS, vectors } from "../support/builds.mjs";
+import { compileFor, compiled, wasmModules } from "../support/wasm-parts.mjs";
 
 const run = promisify(execFile);
 const modules = join(import.meta.dirname, "node_modules");
@@ -23,7 +23,7 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 
 writeFileSync(join(folder, "vectors.json"), JSON.stringify(vectors));
 writeFileSync(join(folder, "replayed.mjs"), `
-  import { replay } from "../../../replay.mjs";
+  import { replay } from "../../../support/replay.mjs";
   import vectors from "./vectors.json";
   export const replayed = (api) => JSON.stringify(replay(api, vectors));
 `);

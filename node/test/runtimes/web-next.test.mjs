@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, test } from "node:test";
 import { shared } from "ratelimit-rs";
-import { startServer } from "../programs.mjs";
-import { freePort, startRedis } from "../redis.mjs";
-import { ask } from "../servers.mjs";
+import { startServer } from "../support/programs.mjs";
+import { freePort, startRedis } from "../support/redis.mjs";
+import { ask } from "../support/servers.mjs";
 
 const modules = join(import.meta.dirname, "../node_modules");
 // Beside the installed packages, as in a workspace. Next would copy a link to them as a link.

@@ -10,10 +10,10 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { blocksOf, pagesOf, programOf } from "../pages.mjs";
-import { startRedis } from "../redis.mjs";
-import { seen, served, start, statuses } from "../servers.mjs";
-import { expectWarnings, warnings } from "../web-warnings.mjs";
+import { blocksOf, pagesOf, programOf } from "../support/pages.mjs";
+import { startRedis } from "../support/redis.mjs";
+import { seen, served, start, statuses } from "../support/servers.mjs";
+import { expectWarnings, warnings } from "../support/web-warnings.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 const folder = join(modules, ".recipes");

@@ -10,8 +10,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { Miniflare } from "miniflare";
-import { ask } from "../servers.mjs";
-import { compileFor, compiled, wasmModules } from "../wasm-parts.mjs";
+import { ask } from "../support/servers.mjs";
+import { compileFor, compiled, wasmModules } from "../support/wasm-parts.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 // Beside the installed packages, where a runtime finds them as in a project.

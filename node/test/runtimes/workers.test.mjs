@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { Miniflare } from "miniflare";
-import { until } from "../programs.mjs";
+import { until } from "../support/programs.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
 
 const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fetch";

@@ -6,7 +6,7 @@ import { Agent } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
 import { onWarning } from "ratelimit-rs";
-import { frameworks, seen, start } from "../servers.mjs";
+import { frameworks, seen, start } from "../support/servers.mjs";
 
 const folder = join(import.meta.dirname, "../../../tests/vectors");
 const files = readdirSync(folder).filter((file) => /^http-\d+/.test(file));

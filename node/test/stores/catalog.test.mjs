@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { startRedis } from "../redis.mjs";
+import { startRedis } from "../support/redis.mjs";
 
 const [OLD, NEW] = ["fixed 100/minute; fixed 10000/month", "fixed 200/minute; fixed 10000/month"];
 const directory = mkdtempSync(join(tmpdir(), "ratelimit-"));

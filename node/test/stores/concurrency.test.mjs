@@ -5,9 +5,9 @@ import { after, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import Redis from "ioredis";
-import { builds } from "../concurrency-builds.mjs";
-import { until } from "../programs.mjs";
-import { startRedis } from "../redis.mjs";
+import { builds } from "../support/concurrency-builds.mjs";
+import { until } from "../support/programs.mjs";
+import { startRedis } from "../support/redis.mjs";
 
 const { native, wasm } = Object.fromEntries(builds);
 const { url, server } = await startRedis();

@@ -5,9 +5,9 @@ import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import express from "express";
 import { rateLimit } from "ratelimit-rs/express";
-import { builds } from "../builds.mjs";
-import { COMPLETION, startApi } from "../paced-api.mjs";
-import { freePort, startRedis } from "../redis.mjs";
+import { builds } from "../support/builds.mjs";
+import { COMPLETION, startApi } from "../support/paced-api.mjs";
+import { freePort, startRedis } from "../support/redis.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));

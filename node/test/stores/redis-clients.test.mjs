@@ -10,10 +10,10 @@ import * as native from "ratelimit-rs";
 import { rateLimit } from "ratelimit-rs/fetch";
 import * as wasm from "ratelimit-rs/wasm";
 import { createClient, createCluster } from "redis";
-import { until } from "../programs.mjs";
-import { startFront } from "../redis-front.mjs";
-import { freePort, startRedis } from "../redis.mjs";
-import { LIMITS, answersOf } from "../store-calls.mjs";
+import { until } from "../support/programs.mjs";
+import { startFront } from "../support/redis-front.mjs";
+import { freePort, startRedis } from "../support/redis.mjs";
+import { LIMITS, answersOf } from "../support/store-calls.mjs";
 
 const { url, server } = await startRedis();
 const front = await startFront(url);

@@ -10,8 +10,8 @@ import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { Cluster, onWarning, shared } from "ratelimit-rs";
 import * as wasm from "ratelimit-rs/wasm";
-import { until } from "../programs.mjs";
-import { freePort, startRedis } from "../redis.mjs";
+import { until } from "../support/programs.mjs";
+import { freePort, startRedis } from "../support/redis.mjs";
 
 const run = promisify(execFile);
 const forEver = { timeoutMs: Infinity };

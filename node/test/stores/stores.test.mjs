@@ -4,9 +4,9 @@ import { execFile } from "node:child_process";
 import { after, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { promisify } from "node:util";
-import { builds } from "../builds.mjs";
-import { startPostgres } from "../postgres.mjs";
-import { startRedis } from "../redis.mjs";
+import { builds } from "../support/builds.mjs";
+import { startPostgres } from "../support/postgres.mjs";
+import { startRedis } from "../support/redis.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill());

@@ -8,8 +8,8 @@ import { runInNewContext } from "node:vm";
 import { checkAll, consumeAll, Limiter, ManualClock, pacedFetch, shared } from "ratelimit-rs";
 import { clearLimits as clearMiddleware, rateLimit } from "ratelimit-rs/fetch";
 import { clearLimits, disableLimits, setClock } from "ratelimit-rs/testing";
-import { until } from "../programs.mjs";
-import { startRedis } from "../redis.mjs";
+import { until } from "../support/programs.mjs";
+import { startRedis } from "../support/redis.mjs";
 
 setFlagsFromString("--expose-gc");
 const gc = runInNewContext("gc");

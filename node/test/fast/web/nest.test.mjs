@@ -1,0 +1,124 @@
+// What only Nest has: the module and its decorators. web-recipes.test.mjs has their usual use.
+import { Catch, Controller, Get, Module, UseGuards } from "@nestjs/common";
+import { APP_FILTER, NestFactory } from "@nestjs/core";
+import { FastifyAdapter } from "@nestjs/platform-fastify";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RateLimit, RateLimitException, RateLimitModule, SkipRateLimit, rateLimit } from "ratelimit-rs/nest";
+import { served, statuses } from "../../support/servers.mjs";
+import { expectWarnings } from "../../support/web-warnings.mjs";
+
+const [ONE, TWO] = ["sliding 1/day", "sliding 2/day"];
+const key = ({ user }) => user;
+const LoggedIn = () => UseGuards({
+  canActivate(context) {
+    const request = context.switchToHttp().getRequest();
+    return (request.user = request.query.user) !== undefined;
+  },
+});
+
+/** Makes a controller from the decorators of each path, and its own. */
+function controller(routes, ...own) {
+  class Routes {}
+  for (const [path, decorators] of Object.entries(routes)) {
+    Routes.prototype[path] = () => "hello";
+    Reflect.decorate([Get(path), ...decorators], Routes.prototype, path, Object.getOwnPropertyDescriptor(Routes.prototype, path));
+  }
+  return Reflect.decorate([Controller(), ...own], Routes);
+}
+
+for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new FastifyAdapter()]]]) {
+  /** Starts an application, and compares the statuses of each path. */
+  const each = (title, metadata, expected, ...warnings) => test(`Nest on ${name}: ${title}`, async (context) => {
+    const nest = await NestFactory.create(Reflect.decorate([Module(metadata)], class {}), ...adapter(), { logger: false });
+    await nest.init();
+    await nest.getHttpAdapter().getInstance().ready?.();
+    const app = await served(context, nest.getHttpServer());
+    for (const [path, all] of Object.entries(expected)) assert.deepEqual(await statuses(app, `/${path}`, all.length), all, path);
+    expectWarnings(...warnings);
+  });
+
+  each("controllers with one class name in a store are asked for a name", {
+    imports: [RateLimitModule.forRoot(TWO, { name: "site", store: "memory://" })],
+    controllers: [["a"], ["b"], ["c", "own"], ["d", "own"]].map(([path, own]) =>
+      controller({ [path]: [] }, RateLimit("sliding 9/day", own && { name: own }))),
+  }, { a: [200, 200], b: [200, 200], c: [200], d: [200] }, /^shared_counters: .*"Routes".*Give each @RateLimit a name/);
+
+  for (const hasModule of [true, false]) {
+    each(`a route's decorators replace its controller's, ${hasModule ? "with" : "without"} the module`, {
+      imports: hasModule ? [RateLimitModule.forRoot("0/day")] : [],
+      controllers: [
+        controller({ a: [], b: [], own: [RateLimit(TWO)], free: [SkipRateLimit()], both: [RateLimit(TWO), RateLimit(ONE)] }, RateLimit(ONE)),
+        controller({ c: [], d: [RateLimit(ONE)], e: [UseGuards(rateLimit(ONE))] }, SkipRateLimit()),
+      ],
+    }, { a: [200], b: [429], own: [200, 200, 429], free: [200, 200], both: [200, 429], c: [200, 200], d: [200, 429], e: [200, 429] });
+
+    each(`other methods keep their default limit, ${hasModule ? "with" : "without"} the module`, {
+      imports: hasModule ? [RateLimitModule.forRoot(ONE)] : [],
+      controllers: [controller(
+        { get: [RateLimit(TWO, { methods: ["GET"] })], post: [RateLimit(TWO, { methods: ["POST"] })] },
+        ...(hasModule ? [] : [RateLimit(ONE)]),
+      )],
+    }, { get: [200, 200, 429], post: [200, 429] });
+
+    each(`a dry run replaces no limit, ${hasModule ? "with" : "without"} the module`, {
+      imports: hasModule ? [RateLimitModule.forRoot(TWO)] : [],
+      controllers: [controller({ a: [RateLimit(TWO, { dryRun: true })] }, RateLimit(ONE)), controller({ b: [RateLimit(ONE, { dryRun: true })] })],
+    }, { a: [200, 429], b: [200, 200, hasModule ? 429 : 200] }, /^dry_run/);
+
+    // Each of these tests has an application with the same name and limit.
+    const named = () => [RateLimit(ONE, { name: "codes" })];
+    each(`routes share a named limit, ${hasModule ? "with" : "without"} the module`, {
+      imports: hasModule ? [RateLimitModule.forRoot("0/day")] : [],
+      controllers: [controller({ send: named() }), controller({ resend: named() })],
+    }, { send: [200], resend: [429] });
+  }
+
+  each("perRoute counts by pattern", {
+    imports: [RateLimitModule.forRoot(ONE, { perRoute: true })], controllers: [controller({ "a/:id": [], b: [] })],
+  }, { "a/1": [200], "a/2": [429], b: [200, 429] });
+
+  each("a key from a guard that runs later warns", {
+    imports: [RateLimitModule.forRoot(ONE, { key })], controllers: [controller({ a: [LoggedIn()] })],
+  }, { "a?user=ada": [200, 200] }, /^missing_key: .*afterGuards: true/);
+
+  each("afterGuards has that key, and without it failed logins count, in any order of the decorators", {
+    imports: [RateLimitModule.forRoot(ONE, { key, afterGuards: true })],
+    controllers: [controller({
+      a: [LoggedIn()], b: [LoggedIn(), RateLimit(TWO, { key, afterGuards: true })],
+      c: [RateLimit(ONE), LoggedIn()], d: [LoggedIn(), RateLimit(ONE)],
+    })],
+  }, { "a?user=ada": [200, 429], "a?user=bob": [200], "b?user=ada": [200, 200, 429], c: [403, 429], d: [403, 429] });
+
+  each("decorators have enabled from the module", {
+    imports: [RateLimitModule.forRootAsync({ useFactory: async () => ({ limit: ONE, enabled: false }) })],
+    controllers: [controller({ a: [], b: [RateLimit(ONE)] })],
+  }, { a: [200, 200], b: [200, 200] });
+
+  each("decorators have the store from the module", {
+    imports: [RateLimitModule.forRoot("1/day", { name: "all", store: (key) => (key.startsWith("Routes.b:") ? 9 : 1) })],
+    controllers: [controller({ a: [], b: [RateLimit("5/day")] })],
+  }, { a: [200, 200], b: [429] });
+
+  const filter = (...caught) => ({
+    provide: APP_FILTER,
+    useClass: Reflect.decorate([Catch(...caught)], class {
+      catch(_, host) {
+        host.switchToHttp().getResponse().status(418).send("slow down");
+      }
+    }),
+  });
+  for (const [title, caught, status] of [["for refusals is called", [RateLimitException], 418], ["for all errors is not", [], 429]]) {
+    each(`the application's filter ${title}`, {
+      imports: [RateLimitModule.forRoot(ONE)], controllers: [controller({ a: [] })], providers: [filter(...caught)],
+    }, { a: [200, status] });
+  }
+}
+
+test("wrong options of decorators are errors at start, and calls without HTTP warn", async () => {
+  assert.throws(() => RateLimit(ONE, { ttl: 5 }), /unknown option ttl/);
+  assert.throws(() => RateLimit(ONE, { name: "a", store: "nowhere" }), { field: "store" });
+  assert.throws(() => rateLimit(ONE, { afterGuards: true }), /Write @RateLimit/);
+  assert.equal(await rateLimit(ONE).canActivate({ getType: () => "graphql" }), true);
+  expectWarnings(/^not_attached: .*graphql/);
+});

@@ -1,0 +1,38 @@
+// Finds the pages that have JavaScript. Their imports say which test can run them.
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+const root = join(import.meta.dirname, "../../..");
+const git = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.md"];
+
+/** Returns the blocks of JavaScript and TypeScript in a text. */
+export const blocksOf = (text) => [...text.matchAll(/^```[jt]s\n(.*?)^```$/gms)].map(([, block]) => block);
+
+/** Joins blocks into one program. A name that several blocks import is imported once. */
+export function programOf(blocks) {
+  const imports = new Set();
+  const body = blocks.join("\n").replace(/^import (?:\{ (.*) \}( from .*)|.*);\n/gm, (line, names, from) => {
+    for (const each of names?.split(", ").map((name) => `import { ${name} }${from};\n`) ?? [line]) imports.add(each);
+    return "";
+  });
+  return [...imports, body].join("");
+}
+
+function kindOf(code) {
+  if (code.includes('"cloudflare:workers"')) return "worker";
+  if (/"\$app\/|"h3"/.test(code)) return "framework";
+  return /"ratelimit-rs\/(?!wasm|prometheus|opentelemetry)/.test(code) ? "web" : "plain";
+}
+
+/**
+ * Returns name and text of the pages of a kind: `plain` needs no framework, `web` has middleware, `framework` needs a
+ * build with SvelteKit or Nitro, and `worker` needs workerd.
+ */
+export function pagesOf(kind) {
+  return execFileSync("git", git, { cwd: root, encoding: "utf8" })
+    .split("\0")
+    .filter((name) => name !== "" && existsSync(join(root, name)))
+    .map((name) => ({ name, text: readFileSync(join(root, name), "utf8") }))
+    .filter(({ text }) => blocksOf(text).length > 0 && kindOf(blocksOf(text).join("")) === kind);
+}
