@@ -23,6 +23,11 @@ class Header:
 ACCEPT = Header("accept")
 ORIGIN = Header("origin")
 REQUESTED_METHOD = Header("access-control-request-method")
+AUTHORIZATION = Header("authorization")
+COOKIE = Header("cookie")
+CONTENT_LENGTH = Header("content-length")
+CONTENT_TYPE = Header("content-type")
+TRANSFER_ENCODING = Header("transfer-encoding")
 
 
 class Request(ABC):
@@ -74,8 +79,20 @@ class Request(ABC):
         """Has the framework release a place after the response. The ASGI and WSGI middleware do that themselves."""
 
     def is_preflight(self) -> bool:
-        """Returns whether this is a CORS preflight request."""
-        return self.method == "OPTIONS" and bool(self.lines(ORIGIN)) and bool(self.lines(REQUESTED_METHOD))
+        """Returns whether this is a CORS preflight as browsers send it, without credentials or a body."""
+        if not (self.method == "OPTIONS" and self.has(ORIGIN) and self.has(REQUESTED_METHOD)):
+            return False
+        has_length = any(line.strip(b"0, \t") for line in self.lines(CONTENT_LENGTH))
+        # In HTTP/2, its type may be the only sign of a body.
+        has_body = has_length or self.has(TRANSFER_ENCODING) or self.has_content_type()
+        return not (has_body or self.has(COOKIE) or self.has(AUTHORIZATION))
+
+    def has(self, header: Header) -> bool:
+        """Returns whether a header has a value. WSGI joins repeated lines with commas, also empty ones."""
+        return any(line.strip(b", \t") for line in self.lines(header))
+
+    def has_content_type(self) -> bool:
+        return self.has(CONTENT_TYPE)
 
 
 class EnvironRequest(Request):
@@ -99,6 +116,13 @@ class EnvironRequest(Request):
     def lines(self, header: Header) -> list[bytes]:
         value = self._environ.get(header.wsgi)
         return [] if value is None else [value.encode("latin-1", "backslashreplace")]
+
+    def has_content_type(self) -> bool:
+        # wsgiref, and so Django's `runserver`, reports this type for a request without one.
+        is_wsgiref = self._environ.get("SERVER_SOFTWARE", "").startswith("WSGIServer/")
+        if is_wsgiref and self.lines(CONTENT_TYPE) == [b"text/plain"]:
+            return False
+        return self.has(CONTENT_TYPE)
 
     def given(self) -> Any:
         return self._given

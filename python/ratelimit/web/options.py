@@ -42,7 +42,9 @@ class Options(TypedDict, total=False):
     allowed, and a warning is logged once.
     """
     count_preflight: bool
-    """Whether CORS preflight requests count. Defaults to False."""
+    """Whether CORS preflights count. Set it if a handler takes all methods, and acts on the URL or on a header such as
+    an API key. A request with a body, `Cookie` or `Authorization` always counts. Defaults to False.
+    """
     dry_run: bool
     """Whether to count and log denials without enforcing them. Defaults to False."""
     fields: Fields
