@@ -7,6 +7,7 @@ import type { NamedLimits } from "./named.js";
 import { type Limit, type Options, type RequestLimiter, checkLimitOptions } from "./options.js";
 import { Plans } from "./plans.js";
 import { type MaybePromise, type Platform, isPromise, then } from "./platform.js";
+import { isPreflight } from "./preflight.js";
 import { type Settlement, refundCharges, resetCharges, settleCharges } from "./settle.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
 
@@ -144,7 +145,7 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   #evaluate(request: R, context: C): MaybePromise<Denial<O> | null> {
     const { enabled, skip, countPreflight } = this.options;
     if (enabled === false || attached.disabled > 0) return null;
-    if (!this.appliesTo(request) || (!countPreflight && this.#isPreflight(request))) return this.#pass(request);
+    if (!this.appliesTo(request) || (!countPreflight && isPreflight(this.#platform, request, context))) return this.#pass(request);
     if (skip === undefined) return this.#decide(request, context);
     return then(skip(request, context), (isSkipped: unknown) => {
       if (typeof isSkipped !== "boolean" && isSkipped !== undefined && isSkipped !== null) {
@@ -161,12 +162,6 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     if (typeof this.source !== "function") return [this.source];
     const all = [...attached.limiters].map((reference) => reference.deref() as RequestLimiter);
     return all.filter((limiter) => this.#used.has(limiter));
-  }
-
-  /** Returns whether the request is a CORS preflight, which the browser sends on its own. */
-  #isPreflight(request: R): boolean {
-    if (this.#platform.method(request) !== "OPTIONS") return false;
-    return ["origin", "access-control-request-method"].every((name) => this.#platform.lines(request, name).length > 0);
   }
 
   #pass(request: R): null {

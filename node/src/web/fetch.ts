@@ -12,6 +12,7 @@ const platform: Platform<Request, unknown> = {
   hasAddress: runtime !== "other",
   address: addressOf,
   peer: addressOf,
+  incoming: (_, context) => Object(context).incoming,
 };
 
 /**

@@ -60,6 +60,7 @@ const hono: Platform<Context, undefined> = {
   address,
   peer: address,
   identity: ({ req }) => req,
+  incoming: ({ env }) => (env?.server ?? env)?.incoming,
   translate,
   decided,
   unlimited,

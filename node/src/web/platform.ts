@@ -42,6 +42,8 @@ export interface Platform<R, C> {
   peer(request: R, context: C): string | undefined;
   /** Returns the object that identifies the request across all middleware, whatever their framework. */
   identity(request: R): object;
+  /** Returns Node's own request, if a server on Node.js passes it beside a standard `Request`. */
+  incoming?(request: R, context: C): object | undefined;
   /** Whether this is one of several processes that serve the same clients. */
   readonly isWorker?: boolean;
   /** Warns if the framework trusts every proxy. */
