@@ -1,6 +1,6 @@
 // Bundles the JavaScript into `node/dist`, with esbuild. Needs the module that wasm.mjs builds.
 import { build } from "esbuild";
-import { cpSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ADDON_PREFIXES, PLATFORMS, platformName } from "./platforms.mjs";
@@ -91,6 +91,10 @@ const internalFor = (format) => ({
   })),
 });
 
+/** Makes the result of `require` the default export, with all exports as its properties, as in express-rate-limit. */
+const CALLABLE_EXPORTS =
+  "module.exports = Object.defineProperties(module.exports.default, Object.getOwnPropertyDescriptors(module.exports));\n";
+
 /** Builds the middlewares. Their modules stay separate, so that all frameworks share them. */
 async function middlewares(format) {
   const extension = format === "esm" ? ".mjs" : ".cjs";
@@ -109,6 +113,7 @@ async function middlewares(format) {
     outdir: join(dist, "web"), outExtension: { ".js": extension }, external: ["@nestjs/*", "node:*"], plugins: [internalFor(format), siblings],
   });
   for (const name of readdirSync(join(dist, "web"))) removeComments(join("web", name));
+  if (format === "cjs") appendFileSync(join(dist, "web/express.cjs"), CALLABLE_EXPORTS);
   const { internal } = await importBuilt();
   const names = Object.keys(internal).join(", ");
   await build({

@@ -40,7 +40,7 @@ export interface Options extends ExpressOptions {
   readonly max?: Count | undefined;
 }
 
-/** The Express middleware that `rateLimit` returns. */
+/** The Express middleware that `rateLimit` returns. Await a call to wait until it has denied the request or called `next`. */
 export interface RateLimitRequestHandler extends RequestHandler, Settlement<IncomingMessage> {
   /**
    * Restores a key's full limit. With a plan function, it does so in every limiter that this process has used for it.
@@ -49,6 +49,8 @@ export interface RateLimitRequestHandler extends RequestHandler, Settlement<Inco
    */
   resetKey(key: KeyLike): Promise<void>;
 }
+
+const RESOLVED = Promise.resolve();
 
 const express: Platform<Request, Response> = {
   ...node,
@@ -126,9 +128,10 @@ export function rateLimit(
     });
   }
 
-  function rateLimit(request: Request, response: Response, next: NextFunction): void {
+  function rateLimit(request: Request, response: Response, next: NextFunction): Promise<void> {
     const done = then(limit.evaluate(request, response), (denial) => proceed(denial, request, response, next));
-    if (isPromise(done)) done.then(undefined, (error) => next(errorOf(error)));
+    if (!isPromise(done)) return RESOLVED;
+    return Promise.resolve(done).then(() => {}, (error) => next(errorOf(error)));
   }
 
   rateLimit.resetKey = async (key: KeyLike) => {

@@ -3,6 +3,7 @@ import express from "express";
 import * as theirs from "express-rate-limit";
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
+import { createRequire } from "node:module";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Limiter, ManualClock, shared } from "ratelimit-rs";
@@ -155,4 +156,18 @@ test("node:http alone can call the middleware", async (context) => {
   const limit = ours.rateLimit("sliding 1/day");
   const app = await served(context, createServer((request, response) => limit(request, response, () => response.end())));
   assert.deepEqual(await statuses(app, "/", 2), [200, 429]);
+});
+
+test("the middleware's promise resolves after its decision", async (context) => {
+  for (const key of [() => "ada", () => sleep(1, "ada")]) {
+    const limit = ours.rateLimit("sliding 1/day", { key });
+    const outer = (request, response, next) => limit(request, response, () => {}).then(() => response.headersSent || next());
+    assert.deepEqual(await statuses(await serve(context, outer), "/", 2), [200, 429]);
+  }
+});
+
+test("require returns the function, with every export as a property", () => {
+  const required = createRequire(import.meta.url)("ratelimit-rs/express");
+  assert.deepEqual([required.rateLimit, required.default, required.__esModule], [required, required, true]);
+  assert.deepEqual(Object.keys(required).sort(), Object.keys(ours));
 });
