@@ -1,5 +1,6 @@
 // Builds a limit from the arguments of a middleware.
 import { asWritten, attached, originalOf, show, wrongType } from "../internal.js";
+import { chargesIn, chargesOf } from "./charges.js";
 import { type CompatibleLimit, type CompatibleOptions, UNLIMITED, isCompatible, separated, translated } from "./compatible.js";
 import { type Denial, FixedLimit } from "./limit.js";
 import { type Policies, canonicalView, checkLimiter, isLimiter, makeLimiter } from "./limiters.js";
@@ -8,7 +9,7 @@ import { type Limit, type Options, type RequestLimiter, checkLimitOptions } from
 import { Plans } from "./plans.js";
 import { type MaybePromise, type Platform, isPromise, then } from "./platform.js";
 import { isPreflight } from "./preflight.js";
-import { type Settlement, refundCharges, resetCharges, settleCharges } from "./settle.js";
+import { type Settlement, refundCharges, resetCharges, settleCharges, warnOfIdleReset } from "./settle.js";
 import { type Warn, ignored, warnOnce } from "./warnings.js";
 
 /**
@@ -32,6 +33,9 @@ export type Arguments<R, C, O> =
 
 /** The property under which a middleware carries its limit, for metrics, and so that a plan function can return it. */
 const LIMIT = Symbol.for("ratelimit-rs.limit");
+
+/** Decides a request in place of the limiter that was chosen for it. */
+export type Check<R, C, O extends Options<R, C>> = (limit: FixedLimit<R, C, O>, request: R, context: C) => MaybePromise<Denial<O> | null>;
 
 type Choose<R, C> = (request: R, context: C) => unknown;
 
@@ -115,7 +119,12 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   mark<M extends object>(middleware: M): M & Settlement<R> {
     const settle = (request: R, cost: number) => settleCharges([this], request, cost);
     const refund = (request: R) => refundCharges([this], request);
-    return Object.assign(middleware, { [LIMIT]: this, settle, refund, reset: (request: R) => resetCharges([this], request) });
+    const reset = (request: R) => {
+      const done = resetCharges([this], request);
+      if (!chargesIn(request as object)?.hasPassed(this)) warnOfIdleReset(this.warn, this.options.perRoute);
+      return done;
+    };
+    return Object.assign(middleware, { [LIMIT]: this, settle, refund, reset });
   }
 
   /** Returns whether the option `methods` selects the request. */
@@ -125,7 +134,18 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
 
   /** Evaluates a request, and returns `null` if it may proceed. The headers to set are then in its charges. */
   evaluate(request: R, context: C): MaybePromise<Denial<O> | null> {
+    if (this.#fixed === null) (chargesOf(this.#platform.identity(request)).choosers ??= []).push(this);
     return this.options.dryRun ? this.#tryOut(request, context) : this.#evaluate(request, context);
+  }
+
+  /** Evaluates a replaced limit with `check`. Its functions were not written for this route, so their errors only warn. */
+  async evaluateWith(check: Check<R, C, O>, request: R, context: C): Promise<Denial<O> | null> {
+    try {
+      return await this.#evaluate(request, context, check);
+    } catch (error) {
+      this.warn("wrong_result", `a replaced limit cannot count rejected requests: ${error}`, "replaced");
+      return null;
+    }
   }
 
   /** Evaluates a dry run, which must not change the response even if one of its functions fails. */
@@ -142,18 +162,18 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     }
   }
 
-  #evaluate(request: R, context: C): MaybePromise<Denial<O> | null> {
+  #evaluate(request: R, context: C, check?: Check<R, C, O>): MaybePromise<Denial<O> | null> {
     const { enabled, skip, countPreflight } = this.options;
     if (enabled === false || attached.disabled > 0) return null;
-    if (!this.appliesTo(request) || (!countPreflight && isPreflight(this.#platform, request, context))) return this.#pass(request);
-    if (skip === undefined) return this.#decide(request, context);
+    if (!this.appliesTo(request) || (!countPreflight && isPreflight(this.#platform, request, context))) return this.#pass(request, check);
+    if (skip === undefined) return this.#decide(request, context, check);
     return then(skip(request, context), (isSkipped: unknown) => {
       if (typeof isSkipped !== "boolean" && isSkipped !== undefined && isSkipped !== null) {
         // Without the value, which may be a header's secret.
         const result = `${typeof isSkipped === "object" ? "an" : "a"} ${typeof isSkipped}`;
         this.warn("wrong_result", `skip returned ${result}, so the request is ${isSkipped ? "not " : ""}limited. Return true or false`, "skip");
       }
-      return isSkipped ? this.#pass(request) : this.#decide(request, context);
+      return isSkipped ? this.#pass(request, check) : this.#decide(request, context, check);
     });
   }
 
@@ -164,15 +184,19 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
     return all.filter((limiter) => this.#used.has(limiter));
   }
 
-  #pass(request: R): null {
-    return this.#fixed?.pass(request) ?? null;
+  #pass(request: R, check?: Check<R, C, O>): null {
+    if (check === undefined) this.#fixed?.pass(request);
+    return null;
   }
 
-  #decide(request: R, context: C): MaybePromise<Denial<O> | null> {
-    if (this.#fixed !== null) return this.#fixed.evaluate(request, context);
+  #decide(request: R, context: C, check?: Check<R, C, O>): MaybePromise<Denial<O> | null> {
+    if (this.#fixed !== null) return check ? check(this.#fixed, request, context) : this.#fixed.evaluate(request, context);
     return then((this.source as Choose<R, C>)(request, context), (plan) => {
       if (plan === UNLIMITED) return this.#platform.unlimited?.(request, this.options) ?? null;
-      if (plan) return this.#limitOf(isLimiter(plan) ? canonicalView(plan) : plan).evaluate(request, context);
+      if (plan) {
+        const limit = this.#limitOf(isLimiter(plan) ? canonicalView(plan) : plan);
+        return check ? limit.#evaluate(request, context, check) : limit.evaluate(request, context);
+      }
       if (plan === null) return null;
       const instead = 'Write plans[name] ?? "10/minute", or return null for no limit';
       this.warn("missing_limit", `the function for the limit returned ${show(plan)}, so the request is not limited. ${instead}`);

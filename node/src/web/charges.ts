@@ -81,6 +81,8 @@ export class Charges {
   hold: ((call: Promise<unknown>) => void) | undefined;
   /** Places in concurrency limits. The framework's adapter takes each one out, and must release it. */
   declare leases?: RequestLease[];
+  /** The limits with a plan function that saw the request. They leave no charge unless they choose a plan. */
+  declare choosers?: object[];
   #isEntered = false;
   /** The charges that a denial has closed, and whose permits are not rolled back yet. */
   #denied: Charge[] | undefined;
@@ -95,6 +97,11 @@ export class Charges {
   /** Returns the limits that the headers show. A dry run is absent from them, so it takes no name there. */
   shown(): readonly Charge[] {
     return this.hasDryRun ? this.all.filter(({ limit }) => !limit.isDryRun) : this.all;
+  }
+
+  /** Returns whether the request has passed through a limit, even if that skipped it. */
+  hasPassed(owner: object): boolean {
+    return this.choosers?.includes(owner) || this.all.some(({ limit }) => limit.owners.includes(owner));
   }
 
   /** Records a limit. */

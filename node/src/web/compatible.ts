@@ -60,7 +60,7 @@ const ON_STORE_ERROR = 'write onStoreError: "allow", "deny" or "local" beside st
 const BY_IP = "write key: byIp({ … }), which has this option";
 
 /** The replacement for each option that has a different meaning here, or none. */
-const INSTEAD: Readonly<Record<string, string>> = {
+export const INSTEAD: Readonly<Record<string, string>> = {
   handler: ON_DENIED,
   message: ON_DENIED,
   statusCode: ON_DENIED,
@@ -85,6 +85,12 @@ const INSTEAD: Readonly<Record<string, string>> = {
   forwardingField: BY_IP,
   ipv6Prefix: BY_IP,
 };
+
+/** The options that `translated` replaces. */
+export const COMPATIBLE_NAMES: readonly (keyof CompatibleOptions<never, never>)[] = [
+  "keyGenerator", "ipv6Subnet", "skipFailedRequests", "skipSuccessfulRequests", "requestWasSuccessful", "standardHeaders",
+  "legacyHeaders",
+];
 
 /** Translates the options to ours, or throws an error that names the replacement. */
 export function translated<R, C>(given: LimitOptions<R, C> & CompatibleOptions<R, C>, warn: Warn): LimitOptions<R, C> {

@@ -1,6 +1,7 @@
-// The form in which @fastify/rate-limit configures a route's limit.
+// The form in which @fastify/rate-limit configures a limit.
 import { wrongType } from "../internal.js";
 import { isCompatible, separated } from "./compatible.js";
+import type { FastifyLimit } from "./fastify-types.js";
 
 interface Windowed {
   readonly max?: unknown;
@@ -17,7 +18,7 @@ const UNITS_MS: readonly (readonly [RegExp, number])[] = [
   [/^(y|yrs?|years?)$/, 365.25 * 86_400_000],
 ];
 
-/** Returns whether a route's options have `max` or `timeWindow` in place of `limit`. */
+/** Returns whether the options have `max` or `timeWindow` in place of `limit`. */
 export function isWindowed(given: unknown): given is Windowed {
   return isCompatible(given) && given.limit === undefined && ("max" in given || "timeWindow" in given);
 }
@@ -34,4 +35,9 @@ function windowMsOf(timeWindow: unknown): number {
   const [, count, unit = ""] = /^(\d*\.?\d+) *([a-z]*)$/.exec(String(timeWindow).toLowerCase()) ?? [];
   const windowMs = Math.round(Number(count) * (UNITS_MS.find(([names]) => names.test(unit))?.[1] ?? 0));
   return windowMs >= 1 ? windowMs : wrongType("timeWindow", timeWindow, 'milliseconds, or a string such as "1 minute"');
+}
+
+/** Normalizes a bare limit to an options object. */
+export function withOptions(given: unknown): Partial<FastifyLimit> {
+  return (isCompatible(given) ? given : { limit: given }) as Partial<FastifyLimit>;
 }

@@ -187,7 +187,7 @@ export interface Options<R, C> extends LimitOptions<R, C> {
 }
 
 const OF_A_STORE = ["deadlineMs", "onStoreError", "refusalMemoryMs"] as const;
-const NAMES = [
+export const NAMES = [
   "key", "cost", "methods", "skip", "refundIf", "dryRun", "onDenied", "onMissingKey", "countPreflight", "name", "names",
   "fields", "saturatedStatus", "lockoutMs", "maxIdentities", "clock", "enabled", "store", ...OF_A_STORE,
 ];

@@ -2,8 +2,8 @@
 import { wrongType } from "../internal.js";
 import { chargesIn } from "./charges.js";
 import type { LimitOptions } from "./options.js";
-import { refundCharges, resetCharges, settleCharges } from "./settle.js";
-import type { Warn } from "./warnings.js";
+import { refundCharges, resetCharges, settleCharges, warnOfIdleReset } from "./settle.js";
+import { type Warn, warnOnce } from "./warnings.js";
 
 /** A limit that a request has passed through. */
 interface Passed {
@@ -13,6 +13,7 @@ interface Passed {
 }
 
 const PASSED = Symbol.for("ratelimit-rs.passed");
+const warnProcess = warnOnce();
 
 type Carrier = { [PASSED]?: Passed[]; readonly raw?: Carrier };
 
@@ -42,7 +43,7 @@ function isEnforced({ options }: Passed): boolean {
 }
 
 /** Such a limit has no cost to correct. */
-function isConcurrency(limit: Passed, request: object): boolean {
+export function isConcurrency(limit: Passed, request: object): boolean {
   if (typeof limit.source !== "function") return "leaseGate" in limit.source;
   return chargesIn(request)?.all.some(({ limit: { owners, gate } }) => gate && owners.includes(limit)) ?? false;
 }
@@ -113,5 +114,9 @@ export function refund(request: object, name?: string): Promise<void> {
  * @throws If the request has limits but none or several with this name.
  */
 export function reset(request: object, name?: string): Promise<void> {
-  return resetCharges(find(request, name), request);
+  const limits = find(request, name);
+  const done = resetCharges(limits, request);
+  const hasPlan = carrierOf(request)[PASSED]?.some(({ source }) => typeof source === "function");
+  if (limits.length === 0 && !hasPlan) warnOfIdleReset(warnProcess, true);
+  return done;
 }

@@ -1,6 +1,7 @@
 // Lets a handler correct what a limit took for its request.
-import { Limiter, wrongType } from "../internal.js";
+import { Limiter, attached, wrongType } from "../internal.js";
 import { chargesIn } from "./charges.js";
+import type { Warn } from "./warnings.js";
 
 /**
  * The methods with which a handler corrects what a limit took for its request. Only the first `settle` or `refund`
@@ -29,7 +30,8 @@ export interface Settlement<R> {
   refund(request: R): Promise<void>;
   /**
    * Forgets the key with which this limit checked a request, and lifts its block, as after a successful login. It also
-   * works after `refund` or `settle`, and later ones do nothing. It does nothing if the limit did not check the request.
+   * works after `refund` or `settle`, and later ones do nothing. It does nothing if the limit skipped the request,
+   * and warns on a route without this limit.
    *
    * @param request - The framework's request, or its context in Koa and Hono.
    * @returns A promise that resolves once the store has replied or failed. It never rejects.
@@ -57,6 +59,14 @@ export function refundCharges(owners: readonly object[], request: unknown): Prom
 export function resetCharges(owners: readonly object[], request: unknown): Promise<void> {
   checkRequest(request);
   return Promise.all(owners.flatMap((owner) => chargesIn(request)?.reset(owner))).then(() => {});
+}
+
+/** Reports a `reset` for a request that has not passed through the limit, so that its key is unknown. */
+export function warnOfIdleReset(warn: Warn, mayBePerRoute = false): void {
+  if (attached.disabled > 0) return;
+  const perRoute = mayBePerRoute ? ', or with perRoute limiter.reset(["POST /login", key])' : "";
+  const instead = `Pass a limiter as the limit, and call limiter.reset(key)${perRoute}`;
+  warn("not_attached", `reset(request) did nothing, because this route does not have the limit. ${instead}`, "reset");
 }
 
 function checkRequest(request: unknown): asserts request is object {

@@ -4,7 +4,8 @@ import Fastify from "fastify";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Limiter } from "ratelimit-rs";
-import { rateLimit } from "ratelimit-rs/fastify";
+import { concurrency } from "ratelimit-rs/concurrency";
+import { byHeader, byIp, rateLimit } from "ratelimit-rs/fastify";
 import { expectWarnings } from "../../support/web-warnings.mjs";
 
 const ONE = "sliding 1/day";
@@ -79,9 +80,57 @@ for (const isAwaited of [true, false]) {
     }
   });
 
-  each("options without a limit warn", { max: 1, timeWindow: "1 hour" }, async (app) => {
+  // tests/peers compares this form with @fastify/rate-limit. These tests cover the options that only we have.
+  const windowed = { max: 1, timeWindow: "1 day", clock: () => 0 };
+  each("a route's policy string replaces the plugin's max, and inherits its key", { ...windowed, key: ({ query }) => query.user }, async (app) => {
+    app.get("/", hello).get("/own", limited("sliding 2/day"), hello);
+    assert.deepEqual(await statuses(app, "/?user=a", "/?user=a", "/missing?user=a"), [200, 429, 404]);
+    assert.deepEqual(await statuses(app, "/own?user=a", "/own?user=a", "/own?user=a", "/own?user=b"), [200, 200, 429, 200]);
+  });
+
+  const jobs = concurrency(5);
+  for (const [title, own] of Object.entries({
+    "a dry run": { max: 9, dryRun: true }, "a limit for other methods": { max: 9, methods: ["POST"] },
+    "a concurrency limit": { limit: jobs }, "a concurrency plan": { limit: async () => jobs },
+  })) {
+    each(`${title} does not replace the plugin's max`, windowed, async (app) => {
+      assert.deepEqual(await statuses(app.get("/", limited(own), hello), "/", "/"), [200, 429]);
+    });
+  }
+
+  each("onMissingKey applies beside max", { ...windowed, key: byHeader("x-key"), onMissingKey: "deny" }, async (app) => {
+    assert.deepEqual(await statuses(app.get("/", hello).get("/own", limited({ max: 2 }), hello), "/", "/own"), [403, 403]);
+  });
+
+  const stored = [];
+  each("nested plugins with max charge no counter of a store twice", { max: 99, store: (key) => stored.push(key) }, async (app) => {
+    app.register(async (scope) => {
+      await scope.register(rateLimit, { max: 99 });
+      scope.get("/", hello).get("/a", limited({ max: 50 }), hello).get("/b", limited({ max: 50, name: "b" }), hello);
+    });
+    await statuses(app, "/", "/a", "/b");
+    assert.deepEqual(stored.map((key) => decodeURIComponent(key).split(":")[0]), ["global", "global-2", "GET /a 1", "GET /a", "b"]);
+  });
+
+  each("an unsupported option beside max warns, and the limit applies", { ...windowed, allowList: [] }, async (app) => {
+    assert.deepEqual(await statuses(app.get("/", hello), "/", "/"), [200, 429]);
+    expectWarnings(/^ignored_option: allowList .*write skip/);
+  });
+
+  each("a route without the key of the plugin's limit warns once", { limit: "9/day", key: () => "ada" }, async (app) => {
+    app.get("/ip", limited({ limit: ONE, key: byIp() }), hello).get("/a", limited(windowed), hello).get("/b", limited(ONE), hello);
+    await statuses(app, "/ip", "/a", "/b");
+    expectWarnings(/^not_inherited: the limit of GET \/a .*Repeat key/);
+  });
+
+  each("a HEAD route keeps a limit of its own", {}, async (app) => {
+    app.get("/", limited("9/day", { exposeHeadRoute: false }), hello).head("/", limited("0/day"), hello);
+    assert.deepEqual(await statuses(app, "/", { method: "HEAD", url: "/" }), [200, 429]);
+  });
+
+  each("options without a limit warn", { cost: 2, global: true }, async (app) => {
     await app.ready();
-    expectWarnings(/^missing_limit: .*max, timeWindow. Write limit/);
+    expectWarnings(/^missing_limit: .*cost, global. Write limit/);
   });
 
   each("a wrong option of a route is an error or a warning", {}, async (app) => {

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import Fastify from "fastify";
 import { Limiter, redisThrough } from "ratelimit-rs";
 import { rateLimit as plugin, reset } from "ratelimit-rs/fastify";
-import { rateLimit } from "ratelimit-rs/fetch";
+import { disableLimits, rateLimit } from "ratelimit-rs/fetch";
 import { frameworks, start, statuses } from "../../support/servers.mjs";
-import { warnings } from "../../support/web-warnings.mjs";
+import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
 
 const FIVE = "sliding 5/day";
 const POST = { method: "POST", json: {} };
@@ -87,4 +87,34 @@ test("a reset that fails only warns", async () => {
     assert.equal((await run(limit, limit.reset)).status, 200);
     assert.match(warnings.splice(0).at(-1).message, expected);
   }
+});
+
+test("reset warns once on a route without the limit, but not where the limit is skipped or off", async () => {
+  const skip = () => true;
+  for (const [given, options] of [[FIVE, { skip }], [() => FIVE, { skip }], [() => null], [FIVE, { enabled: false }]]) {
+    const limit = rateLimit(given, { key, ...options });
+    await run(limit, limit.reset);
+  }
+  const login = rateLimit(FIVE, { key });
+  const enable = disableLimits();
+  await run(login, login.reset).finally(enable);
+  expectWarnings();
+  const other = rateLimit(FIVE, { key });
+  await run(other, login.reset);
+  await run(other, login.reset);
+  expectWarnings(/^not_attached: reset.*limiter.reset\(key\)/);
+});
+
+test("reset by name warns on a route without limits, and its advice works", async () => {
+  const limit = new Limiter("sliding 1/day");
+  const app = await Fastify().register(plugin);
+  app.post("/login", { config: { rateLimit: { limit, key, name: "login", perRoute: true } } }, async () => "");
+  app.get("/unlock", (request) => reset(request, "login"));
+  const logIn = async () => (await app.inject({ method: "POST", url: "/login" })).statusCode;
+  await logIn();
+  await app.inject("/unlock");
+  expectWarnings(/limiter.reset\(\["POST \/login", key\]\)/);
+  assert.equal(await logIn(), 429);
+  limit.reset(["POST /login", "ada"]);
+  assert.equal(await logIn(), 200);
 });

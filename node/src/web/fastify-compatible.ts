@@ -1,0 +1,112 @@
+// The plugin with `max` or `timeWindow`, which follows the rules of @fastify/rate-limit.
+import { COMPATIBLE_NAMES, INSTEAD } from "./compatible.js";
+import { type Attached, type Hook, hookOf, type LimitHook } from "./fastify-hook.js";
+import { withOptions } from "./fastify-options.js";
+import { LIMITED, limitRoutes, type Route, type Scope, WINDOWED } from "./fastify-routes.js";
+import {
+  type FastifyLimit,
+  type FastifyOptions,
+  HOOKS,
+  type WindowedLimit,
+  type WindowedPlugin,
+} from "./fastify-types.js";
+import { type FromRequest, keyReader } from "./key.js";
+import { isLimiter } from "./limiters.js";
+import { checkTypes, NAMES } from "./options.js";
+import { then } from "./platform.js";
+import { isConcurrency } from "./settle-by-name.js";
+import { ignored, type Warn } from "./warnings.js";
+
+const SUPPORTED = [...NAMES, ...COMPATIBLE_NAMES, "max", "timeWindow", "hook", "perRoute"];
+const OF_REGISTER = ["prefix", "logLevel", "logSerializers"];
+
+// What a route inherits, beside the store.
+const OF_THE_WINDOW = ["max", "timeWindow"];
+const OF_THE_KEY = ["key", "keyGenerator", "ipv6Subnet"];
+const OF_THE_LIMITER = ["lockoutMs", "maxIdentities", "clock"];
+const OF_EVERY_LIMIT = ["hook", "skip", "onDenied", "onMissingKey", "countPreflight", "fields", "saturatedStatus"];
+
+/** Limits the routes of a scope. Returns the limit for those without their own, unless `global` is false. */
+export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn): Attached | undefined {
+  checkTypes(given, "boolean", "global");
+  const { global: isGlobal = true, ...options } = given;
+  warnOfUnsupported(options, warn);
+  const plugin: WindowedLimit = { max: 1000, timeWindow: 60_000, hook: "onRequest", ...pick(options, SUPPORTED) };
+  const depth = (app[WINDOWED] ?? 0) + 1;
+  app[WINDOWED] = depth;
+  const defaults = { ...app[LIMITED], ...plugin };
+  const globalName = `global${depth > 1 ? `-${depth}` : ""}${app.prefix}`;
+  const globalHook = isGlobal ? hookOf(sharingMissingKeys(plugin), app, defaults, globalName) : undefined;
+
+  function hooksOf({ own, scope, name }: Route): Hook[] {
+    if (own === undefined || own === null) return globalHook ? [globalHook] : [];
+    const route = withOptions(own);
+    // Each plugin checks the route's limit with its own options, unless that could charge one counter twice.
+    const isInnermost = scope[WINDOWED] === depth;
+    if (!isInnermost && (route.limit !== undefined || route.name !== undefined)) return [];
+    const nearest = isInnermost && scope[LIMITED] !== app[LIMITED] ? scope[LIMITED] : defaults;
+    const hook = hookOf(
+      sharingMissingKeys(merged(plugin, route)),
+      scope,
+      nearest,
+      isInnermost ? name : `${name} ${depth}`,
+    );
+    return globalHook ? [hook, unlessReplaced(globalHook, hook)] : [hook];
+  }
+
+  limitRoutes(app, warn, hooksOf);
+  return globalHook?.limit;
+}
+
+/** Not an error, because released versions start with any option beside `max`. */
+function warnOfUnsupported(options: object, warn: Warn): void {
+  for (const [name, value] of Object.entries(options)) {
+    if (value === undefined || SUPPORTED.includes(name) || OF_REGISTER.includes(name)) continue;
+    ignored(warn, name, INSTEAD[name] ?? "it is not an option here. Leave it out");
+  }
+}
+
+/** Returns those of these options that are set. */
+function pick(options: object, names: readonly string[] = Object.keys(options)): FastifyOptions {
+  return Object.fromEntries(
+    Object.entries(options).filter(([name, value]) => names.includes(name) && value !== undefined),
+  );
+}
+
+function merged(plugin: WindowedLimit, route: Partial<FastifyLimit>): FastifyOptions {
+  const names = [...OF_EVERY_LIMIT];
+  if (route.limit === undefined && !("windowMs" in route)) names.push(...OF_THE_WINDOW);
+  // A plan function may return a limiter too.
+  if (!isLimiter(route.limit) && typeof route.limit !== "function") names.push(...OF_THE_LIMITER);
+  if (Object.keys(pick(route, OF_THE_KEY)).length === 0) names.push(...OF_THE_KEY);
+  return { ...route, ...pick(plugin, names), ...pick(route) };
+}
+
+/** Gives requests without a key the empty one, unless `onMissingKey` says what to do with them. */
+function sharingMissingKeys(options: FastifyOptions): object {
+  const name = options.key === undefined ? "keyGenerator" : "key";
+  const key = options[name];
+  if (key === undefined || options.onMissingKey !== undefined) return options;
+  const source: FromRequest = {
+    reader(platform, warn) {
+      const read = keyReader({ key: key as FromRequest }, platform, warn);
+      // The `key` option takes an async reader. Only one that a key function returns must be synchronous.
+      return (request, context) => then(read(request, context), (found) => found ?? "") as string;
+    },
+  };
+  return { ...options, [name]: source };
+}
+
+/** A dry run, a limit for other methods and a concurrency limit leave the plugin's limit in place. */
+function unlessReplaced(globalHook: Hook, { name, limit }: LimitHook): Hook {
+  const { dryRun } = limit.options;
+  // What a plan function returns is known only after its hook.
+  const waits = !dryRun && typeof limit.source === "function" && HOOKS.indexOf(name) > HOOKS.indexOf(globalHook.name);
+  return {
+    name: waits ? name : globalHook.name,
+    run(request, reply, done) {
+      if (dryRun || !limit.appliesTo(request) || isConcurrency(limit, request)) globalHook.run(request, reply, done);
+      else done();
+    },
+  };
+}

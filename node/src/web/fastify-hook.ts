@@ -1,0 +1,154 @@
+// Checks one limit in a hook of Fastify.
+
+import { finished } from "node:stream";
+import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
+import { wrongType } from "../internal.js";
+import { type AttachedLimit, attach } from "./attach.js";
+import { chargesOf } from "./charges.js";
+import { isWindowed, withLimit, withOptions } from "./fastify-options.js";
+import { type FastifyOptions, HOOKS, type HookName, type RouteDefaults } from "./fastify-types.js";
+import { holdForRefunds } from "./hold-response.js";
+import { dropIfDisconnected, releaseLater, watchOf } from "./leases.js";
+import type { Denial } from "./limit.js";
+import { namedLimitsOf } from "./named.js";
+import { checkTrust, errorOf, node, refundLater, routeName, unlessResponded } from "./node.js";
+import { inherited } from "./options.js";
+import { isPromise, type Platform, then } from "./platform.js";
+import { notePassed } from "./settle-by-name.js";
+import { noResponse, type Warn } from "./warnings.js";
+
+const fastify: Platform<FastifyRequest, FastifyReply> = {
+  hasAddress: true,
+  method: ({ method }) => method,
+  path: ({ routeOptions, url }) => routeOptions.url ?? url,
+  lines: ({ raw }, name) => node.lines(raw, name),
+  address: ({ ip }) => ip,
+  peer: ({ raw }) => node.peer(raw),
+  identity: ({ raw }) => raw,
+  isWorker: node.isWorker,
+  checkTrust,
+  route: ({ routeOptions: { method, url } }) => routeName(method, url),
+  runLater: 'write hook: "preHandler"',
+};
+
+/** Whether any route is exempt. If none is, we skip reading `routeOptions`, which Fastify builds per request. */
+let hasUnlimitedRoutes = false;
+/** Whether any limit can be a concurrency limit. If none can, handlers are not wrapped. */
+let mayHaveLeases = false;
+
+export type Attached = AttachedLimit<FastifyRequest, FastifyReply, FastifyOptions>;
+export type Done = (error?: Error) => void;
+
+/** A limit, and the hook in which it is checked. */
+export interface Hook {
+  readonly name: HookName;
+  run(request: FastifyRequest, reply: FastifyReply, done: Done): void;
+}
+
+/** A hook with the limit that it checks. */
+export type LimitHook = Hook & { readonly limit: Attached };
+
+/** Creates a limit. With the store of `defaults`, its name defaults to `route`. */
+export function hookOf(given: unknown, scope: FastifyInstance, defaults: RouteDefaults = {}, route = ""): LimitHook {
+  const {
+    limit: own,
+    hook: name = defaults.hook ?? "onRequest",
+    ...options
+  } = withOptions(isWindowed(given) ? withLimit(given) : given);
+  if (!HOOKS.includes(name)) wrongType("hook", name, `one of ${HOOKS.join(", ")}`);
+  // All scopes of an application have the same server.
+  const limit: Attached = attach(fastify, [own, options], inherited(defaults, route), namedLimitsOf(scope.server));
+  mayHaveLeases ||= typeof limit.source === "function" || "leaseGate" in limit.source;
+
+  function rateLimit(request: FastifyRequest, reply: FastifyReply, done: Done): void {
+    const charges = chargesOf(request.raw);
+    const { is404 } = request;
+    // A route's handler can pass the request on with `reply.callNotFound`.
+    if (is404) charges.hasRun = charges.isRouted;
+    else charges.isRouted = true;
+    if ((hasUnlimitedRoutes || is404) && request.routeOptions.config.rateLimit === false) {
+      done();
+      return;
+    }
+    notePassed(request, limit);
+    const evaluated = then(limit.evaluate(request, reply), (denial) => {
+      releaseLater(charges, reply.raw, reply);
+      // Something else, such as a timeout, responded while the limit was being checked.
+      if (reply.sent) return refundLater(charges, reply.raw);
+      for (const name of charges.stale) reply.removeHeader(name);
+      for (const [name, value] of charges.fields) reply.header(name, value);
+      holdForRefunds(charges, reply.raw);
+      if (denial !== null) return deny(request, reply, denial, limit.warn);
+      if (dropIfDisconnected(charges, reply.raw)) return;
+      refundLater(charges, reply.raw);
+      return done();
+    });
+    if (isPromise(evaluated)) evaluated.then(undefined, (error) => done(errorOf(error)));
+  }
+  return { name, run: rateLimit, limit };
+}
+
+function deny(request: FastifyRequest, reply: FastifyReply, denial: Denial<FastifyOptions>, warn: Warn): unknown {
+  const { refusal, decision, onDenied } = denial;
+  // Sent as bytes, because Fastify adds a charset to a string's content type.
+  const send = () => void reply.header("content-type", refusal.contentType).send(Buffer.from(refusal.body));
+  reply.code(refusal.status);
+  if (onDenied === undefined || decision === null) return send();
+  const result = onDenied(request, reply, decision);
+  // A reply is a thenable that settles only once it is sent, so it must not be awaited here.
+  return then(result === reply ? undefined : result, (body) => {
+    const isBody = typeof body === "string" || body instanceof Error || body?.constructor === Object;
+    if (isBody && !reply.sent) return void reply.send(body);
+    unlessResponded(reply.raw, () => {
+      noResponse(warn, '(request, reply) => reply.send("slow down")');
+      send();
+    });
+  });
+}
+
+/** Adapts the function to the signature of its Fastify hook. */
+export function handlerOf({ name, run }: Hook): never {
+  const withPayload = (request: FastifyRequest, reply: FastifyReply, _: unknown, done: Done) =>
+    run(request, reply, done);
+  return (name === "preParsing" ? withPayload : run) as never;
+}
+
+export function addHook(app: FastifyInstance, hook: Hook): void {
+  app.addHook(hook.name as "onRequest", handlerOf(hook));
+}
+
+/** Makes every limit look for `config.rateLimit: false` from now on. */
+export function expectUnlimitedRoutes(): void {
+  hasUnlimitedRoutes = true;
+}
+
+const wrappers = new WeakSet<object>();
+
+/** Makes a request keep its places until its async handler has ended. */
+export function watched(handler: RouteOptions["handler"]): RouteOptions["handler"] {
+  if (!mayHaveLeases || wrappers.has(handler)) return handler;
+  const wrapper: typeof handler = function (request, reply) {
+    const watch = watchOf(reply.raw);
+    if (watch === undefined) return handler.call(this, request, reply);
+    // After a disconnect, a handler that returns `reply` resolves too early or never, depending on Fastify's version.
+    let isComplete = true;
+    const { then } = reply;
+    const stuck = new Promise<void>((resolve) => {
+      // biome-ignore lint/suspicious/noThenProperty: a reply is a thenable already.
+      reply.then = (...given) => {
+        isComplete = false;
+        finished(reply.raw, () => reply.sent || resolve());
+        then.apply(reply, given);
+      };
+    });
+    const result = handler.call(this, request, reply);
+    if (!isPromise(result)) return result;
+    // A thenable, such as a query builder, must run only once.
+    const promise = Promise.resolve(result);
+    void watch.during(Promise.race([promise.catch(() => {}), stuck]), () => isComplete);
+    return promise;
+  };
+  wrappers.add(wrapper);
+  // Tracing plugins report the name.
+  return Object.defineProperty(wrapper, "name", { value: handler.name });
+}
