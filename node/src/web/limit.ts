@@ -39,9 +39,9 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   readonly holdMs: number;
   readonly refundIf: RefundIf<R, C> | undefined;
   readonly #platform: Platform<R, C>;
-  readonly #options: O;
+  readonly options: O;
   readonly #policies: readonly Policy[];
-  readonly #key: KeyReader<R, C>;
+  readonly keyOf: KeyReader<R, C>;
   readonly #onlyCounts: boolean;
   readonly #usage: Usage;
   /** Header templates for allowed requests, indexed by policy. */
@@ -56,11 +56,11 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   ) {
     const { fields, saturatedStatus } = options;
     this.#platform = platform;
-    this.#options = options;
+    this.options = options;
     this.#policies = limiter.policies;
     this.name = options.name ?? limiter.name ?? options.names?.[0] ?? "default";
     this.isDryRun = options.dryRun === true;
-    this.#key = keyReader(options, platform, warn);
+    this.keyOf = keyReader(options, platform, warn);
     this.gate = limiter.leaseGate?.(options);
     this.limiter = (this.gate ?? limiter) as RequestLimiter;
     this.terms = termsOf(this, this.#policies, { names: namesOf(limiter, options), fields, saturatedStatus }, this.gate?.makeTerms);
@@ -92,11 +92,15 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
    *
    * A step that gets a promise binds itself to it. With `then` and a closure, every request would allocate for each step.
    */
-  evaluate(request: R, context: C, key = this.#key(request, context)): MaybePromise<Denial<O> | null> {
+  evaluate(request: R, context: C, key = this.keyOf(request, context)): MaybePromise<Denial<O> | null> {
     if (isPromise(key)) return key.then(this.evaluate.bind(this, request, context));
     if (key === null) return this.#onMissingKey(request);
-    const { cost = 1 } = this.#options;
-    return this.#check(request, context, key, typeof cost === "number" ? cost : cost(request, context));
+    return this.#check(request, context, key, this.costOf(request, context));
+  }
+
+  costOf(request: R, context: C): MaybePromise<number> {
+    const { cost = 1 } = this.options;
+    return typeof cost === "number" ? cost : cost(request, context);
   }
 
   /** Lets a request through without checking the limiter. The limit's policy names stay reserved. Only a free request has a key. */
@@ -107,14 +111,13 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   }
 
   publish(taken: Taken<R, C>): void {
-    this.#platform.decided?.(taken, this.#policies[taken.decision.policy] as Policy, this.#options);
+    this.#platform.decided?.(taken, this.#policies[taken.decision.policy] as Policy, this.options);
   }
 
   #charges(request: R): Charges {
     return chargesOf(this.#platform.identity(request));
   }
 
-  /** The only place where middleware checks a limiter. */
   #check(request: R, context: C, key: Key, cost: MaybePromise<number>): MaybePromise<Denial<O> | null> {
     if (isPromise(cost)) return cost.then(this.#check.bind(this, request, context, key));
     if (cost === 0) return this.pass(request, key);
@@ -124,11 +127,12 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     }
     this.#usage.note();
     const decision = this.gate?.enter(key, this.#charges(request)) ?? this.limiter.check(key, this.#onlyCounts ? 1 : cost);
-    return this.#onDecision(request, context, key, decision);
+    return this.apply(request, context, key, decision);
   }
 
-  #onDecision(request: R, context: C, key: Key, decision: MaybePromise<Decision>): MaybePromise<Denial<O> | null> {
-    if (isPromise(decision)) return decision.then(this.#onDecision.bind(this, request, context, key));
+  /** Records a decision in the request's charges, and computes the response. */
+  apply(request: R, context: C, key: Key, decision: MaybePromise<Decision>): MaybePromise<Denial<O> | null> {
+    if (isPromise(decision)) return decision.then(this.apply.bind(this, request, context, key));
     let limit: Charged = this;
     const limiter = decision.allowed && decision.decidedBy === "local" ? takeFallback(this.limiter) : undefined;
     if (limiter !== undefined) {
@@ -137,7 +141,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
       limit = { ...this, limiter, publish: this.publish.bind(this) };
     }
     const charges = this.#charges(request);
-    const { dryRun, onDenied } = this.#options;
+    const { dryRun, onDenied } = this.options;
     if (!decision.allowed && !dryRun) {
       charges.deny();
       if (onDenied === undefined || !this.#platform.canWaive) charges.rollBack();
@@ -180,13 +184,13 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   }
 
   #logDryRun(request: R, reason: string, policy: number): void {
-    const name = this.#options.names?.[policy] ?? this.name;
+    const name = this.options.names?.[policy] ?? this.name;
     logDryRun(this.warn, reason, name, () => [this.#platform.method(request), this.#platform.path(request)]);
   }
 
   #onMissingKey(request: R): Denial<O> | null {
     this.pass(request);
-    const { key, onMissingKey, dryRun } = this.#options;
+    const { key, onMissingKey, dryRun } = this.options;
     if (onMissingKey === undefined) this.warn("missing_key", withoutKey(headerOf(key), this.#platform.runLater));
     if (onMissingKey !== "deny") return null;
     if (dryRun) {

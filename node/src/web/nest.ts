@@ -1,52 +1,25 @@
 // Nest on Express or on Fastify.
 import {
-  type ArgumentsHost, type CanActivate, Catch, type DynamicModule, type ExceptionFilter, type ExecutionContext,
-  type FactoryProvider, HttpException, Module, type ModuleMetadata, type NestInterceptor, type Provider, SetMetadata,
-  UseGuards, UseInterceptors,
+  type ArgumentsHost, type CanActivate, Catch, type DynamicModule, type ExceptionFilter, type FactoryProvider, Module,
+  type ModuleMetadata, type Provider, SetMetadata, UseGuards, UseInterceptors,
 } from "@nestjs/common";
 import { FILTER_CATCH_EXCEPTIONS } from "@nestjs/common/constants.js";
-import { APP_FILTER, APP_GUARD, APP_INTERCEPTOR, ApplicationConfig, Reflector } from "@nestjs/core";
-import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Decision } from "../engine/decision.js";
-import type { Refusal } from "../http.js";
+import { APP_FILTER, APP_GUARD, APP_INTERCEPTOR, ApplicationConfig } from "@nestjs/core";
 import { checkOptions, misuse, wrongType } from "../internal.js";
-import { type Arguments, type AttachedLimit, attach, measurable } from "./attach.js";
-import { chargesOf } from "./charges.js";
-import { holdForRefunds } from "./hold-response.js";
-import { CLIENT_CLOSED, dropIfDisconnected, releaseLater } from "./leases.js";
-import { NamedLimits, namedLimitsOf } from "./named.js";
-import { checkTrust, node, refundLater, routeName, sendDenial, sendOneRetryAfter, setHeaders } from "./node.js";
-import { type Defaults, type Limit, type LimitOptions, checkTypes, inherited } from "./options.js";
-import type { MaybePromise, Platform } from "./platform.js";
-import { notePassed } from "./settle-by-name.js";
+import { type Arguments, attach, measurable } from "./attach.js";
+import { isCompatible } from "./compatible.js";
+import type { NamedLimits } from "./named.js";
+import { type NestLimit, type NestOptions, type Options, RateLimitException, type Routed, enforce, nest } from "./nest-guard.js";
+import { LEVEL, type Level, Limits, type Rule, reflector } from "./nest-limits.js";
+import { sendDenial } from "./node.js";
+import { type Limit, inherited } from "./options.js";
+import type { MaybePromise } from "./platform.js";
 import type { Settlement } from "./settle.js";
-import { noResponse } from "./warnings.js";
+import { type Warn, warnOnce } from "./warnings.js";
 
 export * from "./exports.js";
+export { type NestOptions, RateLimitException } from "./nest-guard.js";
 export { refund, reset, settle } from "./settle-by-name.js";
-
-/**
- * Options of the Nest guard, decorator and module.
- *
- * @typeParam R - The framework's request, or its context in Koa and Hono.
- * @typeParam C - The second argument of callbacks, such as Express's response.
- */
-export interface NestOptions<R, C> extends LimitOptions<R, C> {
-  /**
-   * Returns the exception to throw for a denied request, instead of `RateLimitException`.
-   *
-   * @param context - The execution context of the denied request.
-   * @param decision - The denial.
-   */
-  readonly onDenied?: ((context: ExecutionContext, decision: Decision) => MaybePromise<Error>) | undefined;
-  /** Gives each route separate counters. Defaults to `false`. */
-  readonly perRoute?: boolean | undefined;
-  /**
-   * Checks the limit after all guards, so that the key can come from authentication. Requests that a guard rejects are
-   * then not counted. Only for `RateLimitModule` and `@RateLimit`. Defaults to `false`.
-   */
-  readonly afterGuards?: boolean | undefined;
-}
 
 /**
  * Options of `RateLimitModule.forRootAsync`, which builds the limit from other providers.
@@ -66,59 +39,6 @@ export interface AsyncOptions<R, C> extends Pick<ModuleMetadata, "imports">, Pic
       readonly limit: Limit<R, C>;
     }
   >;
-}
-
-/** The request or the response of Express, or of Fastify, which has Node's in `raw`. */
-type Either<T> = T & { readonly raw?: T; readonly ip?: string };
-
-function raw<T>(either: Either<T>): T {
-  return either.raw ?? either;
-}
-
-/** A request with its route, as Express or Fastify has it. */
-type Routed = Either<IncomingMessage> & {
-  readonly route?: { readonly methods: object; readonly path: unknown };
-  readonly routeOptions?: { readonly method: string | string[]; readonly url: string };
-};
-type Options = NestOptions<Routed, unknown>;
-type NestLimit = AttachedLimit<Routed, unknown, Options>;
-
-const nest: Platform<Routed, unknown> = {
-  hasAddress: true,
-  method: (request) => node.method(raw(request)),
-  path: (request) => String(request.route?.path ?? request.routeOptions?.url ?? request.url),
-  lines: (request, name) => node.lines(raw(request), name),
-  address: (request) => request.ip ?? node.peer(raw(request)),
-  peer: (request) => node.peer(raw(request)),
-  identity: (request) => raw(request),
-  isWorker: node.isWorker,
-  checkTrust,
-  route: ({ route, routeOptions }) =>
-    route ? routeName(Object.keys(route.methods), route.path) : routeName(routeOptions?.method, routeOptions?.url),
-  runLater: "write afterGuards: true in RateLimitModule or @RateLimit",
-  translate({ afterGuards, ...common }: Options) {
-    checkTypes({ afterGuards }, "boolean", "afterGuards");
-    return [common, { afterGuards }];
-  },
-};
-
-/** The exception thrown for a denied request. Catch it in an exception filter to customize the response. */
-export class RateLimitException extends HttpException {
-  /**
-   * Creates the exception for a denied request.
-   *
-   * @param refusal - The default response: its status, content type and body.
-   * @param decision - The denial, or `null` if the request was denied for having no key.
-   */
-  constructor(
-    /** The default response: its status, content type and body. */
-    readonly refusal: Refusal,
-    /** The denial, or `null` if the request was denied for having no key. */
-    readonly decision: Decision | null,
-  ) {
-    const isJson = refusal.contentType.endsWith("json");
-    super(isJson ? (JSON.parse(refusal.body) as object) : refusal.body, refusal.status);
-  }
 }
 
 /**
@@ -141,122 +61,43 @@ export function rateLimit<R = any, C = any>(...given: Arguments<R, C, NestOption
   return limit.mark<CanActivate>({ canActivate: (context) => enforce(limit, context) });
 }
 
-/** Throws if the limit denies the request. */
-async function enforce(limit: NestLimit, context: ExecutionContext): Promise<true> {
-  if (context.getType() !== "http") {
-    limit.warn("not_attached", `calls of the type ${context.getType()} are not limited. Use a Limiter in their handlers`);
-    return true;
-  }
-  const http = context.switchToHttp();
-  const [request, response] = [http.getRequest<Routed>(), http.getResponse<Either<ServerResponse>>()];
-  notePassed(request, limit);
-  const denial = await limit.evaluate(request, response);
-  const charges = chargesOf(raw<IncomingMessage>(request));
-  releaseLater(charges, raw(response), response.raw && http.getResponse());
-  // A timeout may have responded while the limit was being checked.
-  if (!raw(response).headersSent) setHeaders(charges, raw(response));
-  holdForRefunds(charges, raw(response));
-  if (denial === null) {
-    if (dropIfDisconnected(charges, raw(response))) throw new HttpException("Client Closed Request", CLIENT_CLOSED);
-    refundLater(charges, raw(response));
-    return true;
-  }
-  const { refusal, decision, onDenied } = denial;
-  if (onDenied !== undefined && decision !== null) {
-    sendOneRetryAfter(raw(response));
-    const exception = await onDenied(context, decision);
-    if (typeof exception === "object" && exception !== null) throw exception;
-    noResponse(limit.warn, '() => new HttpException("slow down", 429)');
-  }
-  throw new RateLimitException(refusal, decision);
-}
-
-/** A decorator's limit. It is created lazily, once the module's defaults are known. */
-type Rule = (defaults: Defaults, named: NamedLimits) => NestLimit;
-
-/** The metadata with the rules of a route or a controller. */
-const RULES = "ratelimit-rs.rules";
-/**
- * The request property that lists the decorator limits deferred until after the guards. If set, the others were
- * checked.
- */
-const WAITING = Symbol.for("ratelimit-rs.waiting");
-const reflector = new Reflector();
-
-/** Checks the limits of a route's decorators, or else its controller's, or else the module's default. */
-class Limits implements CanActivate, NestInterceptor {
-  readonly byDefault: NestLimit | undefined;
-  readonly #named: NamedLimits | undefined;
-
-  /** `given` are the arguments of the module. A decorator's guard has none. */
-  constructor(given?: readonly unknown[]) {
-    if (given !== undefined) this.byDefault = attach(nest, given, {}, (this.#named = new NamedLimits()));
-  }
-
-  canActivate(context: ExecutionContext): true | Promise<true> {
-    const levels = rulesOf(context);
-    if (levels.length > 0) return this.#checkRules(levels, context);
-    return this.byDefault === undefined || this.byDefault.options.afterGuards || enforce(this.byDefault, context);
-  }
-
-  async #checkRules(levels: readonly Rule[][], context: ExecutionContext): Promise<true> {
-    const request = carrierOf(context);
-    // The module and each decorator add a guard. The first to run checks all limits.
-    if (request[WAITING] !== undefined) return true;
-    const waiting: NestLimit[] = (request[WAITING] = []);
-    for (const limit of this.#limitsOf(levels, this.#named ?? namedLimitsOf(applicationOf(context)), context)) {
-      if (limit.options.afterGuards && context.getType() === "http") waiting.push(limit);
-      else await enforce(limit, context);
-    }
-    return true;
-  }
-
-  /** Returns the limits of the first level. They replace those of the further levels, unless all are dry runs or for other methods. */
-  #limitsOf([rules, ...further]: readonly Rule[][], named: NamedLimits, context: ExecutionContext): NestLimit[] {
-    if (rules === undefined) return this.byDefault === undefined ? [] : [this.byDefault];
-    const limits = rules.map((rule) => rule(this.byDefault?.options ?? {}, named));
-    const applies = (limit: NestLimit) => context.getType() !== "http" || limit.appliesTo(context.switchToHttp().getRequest());
-    const replaces = limits.length === 0 || limits.some((limit) => !limit.options.dryRun && applies(limit));
-    return replaces ? limits : [...this.#limitsOf(further, named, context), ...limits];
-  }
-
-  async intercept(...[context, next]: Parameters<NestInterceptor["intercept"]>) {
-    const byDefault = this.byDefault?.options.afterGuards ? [this.byDefault] : [];
-    for (const limit of carrierOf(context)[WAITING]?.splice(0) ?? byDefault) await enforce(limit, context);
-    return next.handle();
-  }
-}
-
-/** Returns the rules of the route and those of its controller, as far as they have decorators. */
-function rulesOf(context: ExecutionContext): Rule[][] {
-  return [context.getHandler(), context.getClass()].map((target) => reflector.get(RULES, target)).filter(Boolean);
-}
-
-/** Returns the application of Express, or the server that all scopes of Fastify have. */
-function applicationOf(context: ExecutionContext): object {
-  const request = context.getType() === "http" ? context.switchToHttp().getRequest() : {};
-  return typeof request.app === "function" ? request.app : (request.server?.server ?? context.getClass());
-}
-
-function carrierOf(context: ExecutionContext): { [WAITING]?: NestLimit[] } {
-  return context.getType() === "http" ? context.switchToHttp().getRequest() : {};
-}
-
-/** Creates a decorator that adds rules to a route or a controller. */
-function adding(rules: (place: string) => Rule[], ...others: MethodDecorator[]): ClassDecorator & MethodDecorator {
+/** Creates a decorator that changes the level of a route or a controller. */
+function changing(change: (below: Level, place: string, isController: boolean) => Level, ...others: MethodDecorator[]): ClassDecorator & MethodDecorator {
   return (target: object, method?: string | symbol, descriptor?: PropertyDescriptor) => {
     const place = method === undefined ? (target as Function).name : `${target.constructor.name}.${String(method)}`;
     // Decorators run from the bottom to the top.
-    const below: Rule[] = Reflect.getOwnMetadata(RULES, descriptor?.value ?? target) ?? [];
-    const all = [...rules(below.length === 0 ? place : `${place}-${below.length + 1}`), ...below];
-    for (const decorate of [SetMetadata(RULES, all), ...others]) decorate(target, method as string, descriptor as object);
+    const below: Level = Reflect.getOwnMetadata(LEVEL, descriptor?.value ?? target) ?? { rules: [] };
+    const level = change(below, below.rules.length === 0 ? place : `${place}-${below.rules.length + 1}`, method === undefined);
+    for (const decorate of [SetMetadata(LEVEL, level), ...others]) decorate(target, method as string, descriptor as object);
   };
+}
+
+/** Throws for the argument of `@Throttle`, which has the numbers under each throttler's name. */
+function rejectThrottlers(given: unknown): void {
+  if (!isCompatible(given) || "limit" in given || "max" in given) return;
+  const name = Object.entries(given).find(([, value]) => "ttl" in Object(value) || "limit" in Object(value))?.[0];
+  if (name === undefined) return;
+  misuse("limit", `the limit is missing: "${name}" is a throttler. Write @RateLimit("sliding 3/minute", { perRoute: true })`);
+}
+
+/** Warns of the module's options that a decorator of @nestjs/throttler would inherit. */
+function warnOfLostOptions({ options, source }: NestLimit, module: NestLimit, place: string, isController: boolean): void {
+  // A plan can set them.
+  if (options.enabled === false || typeof source === "function") return;
+  if (isController && module.options.perRoute && options.perRoute === undefined) {
+    const instead = "Write perRoute: true or false in each controller's @RateLimit";
+    module.warn("not_inherited", `the routes of ${place} share a counter, although the module has perRoute. ${instead}`, "perRoute");
+  }
+  if (module.options.key !== undefined && options.key === undefined) {
+    const instead = "Repeat key in each @RateLimit, or write key: byIp()";
+    module.warn("not_inherited", `the limit of ${place} counts by IP address, not by the module's key. ${instead}`, "key");
+  }
 }
 
 /**
  * A decorator that gives a route or a controller its own limit, replacing that of `RateLimitModule`. It inherits
  * `enabled` and the store options from the module. With that store, it gets a default name such as `Shop.logIn`, which
- * clients see.
+ * clients see. A concurrency limit replaces no rate limit.
  *
  * @typeParam R - The framework's request, or its context in Koa and Hono.
  * @typeParam C - The second argument of callbacks, such as Express's response.
@@ -265,47 +106,69 @@ function adding(rules: (place: string) => Rule[], ...others: MethodDecorator[]):
  * @throws If the limit or an option is invalid.
  */
 export function RateLimit<R = any, C = any>(...given: Arguments<R, C, NestOptions<R, C>>): ClassDecorator & MethodDecorator {
+  rejectThrottlers(given[0]);
   // These two calls throw at startup if an option or the store is invalid.
   const { afterGuards, store } = attach<Routed, unknown, Options>(nest, given, { enabled: false, store: undefined }).options;
   if (store !== undefined) attach(nest, given);
   const limits = new Limits();
-  const ruleAt = (place: string): Rule => {
+  const ruleAt = (place: string, isController: boolean): Rule => {
     const made = new WeakMap<NamedLimits, NestLimit>();
-    return (defaults, named) => {
+    return (byDefault, named) => {
       if (!made.has(named)) {
-        const inheritance = inherited(defaults, place);
+        const inheritance = inherited(byDefault?.options ?? {}, place);
         const limit: NestLimit = attach(nest, given, inheritance, named);
         const { name } = limit.options;
         if (name !== undefined && name === inheritance.name && !named.claim(name)) {
           const effect = "so equal limits share their counters in the store";
           limit.warn("shared_counters", `two controllers have the default name "${name}", ${effect}. Give each @RateLimit a name`);
         }
+        if (byDefault !== undefined) warnOfLostOptions(limit, byDefault, place, isController);
         made.set(named, limit);
       }
       return made.get(named) as NestLimit;
     };
   };
-  return adding((place) => [ruleAt(place)], UseGuards(limits), ...(afterGuards ? [UseInterceptors(limits)] : []));
+  const add = (below: Level, place: string, isController: boolean) => ({ ...below, rules: [ruleAt(place, isController), ...below.rules] });
+  return changing(add, UseGuards(limits), ...(afterGuards ? [UseInterceptors(limits)] : []));
 }
 
 /**
  * A decorator that exempts a route or a controller from the limit of `RateLimitModule`, and a route from its
  * controller's `@RateLimit`.
+ *
+ * @param skip - `false`, or `{ default: false }` as in `@nestjs/throttler`, limits a route of an exempt controller again.
+ * @throws If `skip` names other throttlers, because single policies cannot be skipped.
  */
-export function SkipRateLimit(): ClassDecorator & MethodDecorator {
-  return adding(() => []);
+export function SkipRateLimit(skip: boolean | Readonly<Record<"default", boolean>> = true): ClassDecorator & MethodDecorator {
+  const skips: unknown = typeof skip === "object" && Object.keys(skip ?? {}).join() === "default" ? skip.default : skip;
+  if (typeof skips !== "boolean") {
+    const instead = "To skip only some policies, write @RateLimit(…) with the others";
+    misuse("skip", `skip is ${JSON.stringify(skip)}, must be true, false, or one of them as { default: … }. ${instead}`);
+  }
+  return changing((below) => ({ ...below, skips }));
+}
+
+/** Returns the types in a filter's `@Catch`. Without any, it catches everything. */
+function caughtBy({ constructor }: ExceptionFilter): Function[] {
+  return reflector.get(FILTER_CATCH_EXCEPTIONS, constructor) ?? [];
 }
 
 /** Sends the same denial response as the other frameworks. Without it, Nest would use its own exception format. */
 class RateLimitFilter implements ExceptionFilter<RateLimitException> {
+  readonly #warn: Warn = warnOnce();
+
   constructor(readonly config: ApplicationConfig) {}
 
   catch(exception: RateLimitException, host: ArgumentsHost): void {
     // Nest prefers the filter of an imported module to the application's own.
-    const own = this.config.getGlobalFilters().filter(({ constructor }) =>
-      constructor !== RateLimitFilter && reflector.get(FILTER_CATCH_EXCEPTIONS, constructor)?.includes(RateLimitException),
-    ).at(-1);
+    const filters = this.config.getGlobalFilters().filter((filter) => !(filter instanceof RateLimitFilter));
+    const own = filters.filter((filter) => caughtBy(filter).includes(RateLimitException)).at(-1);
     if (own !== undefined) return own.catch(exception, host);
+    const bypassed = filters.find((filter) => caughtBy(filter).length === 0 || caughtBy(filter).some((type) => exception instanceof type));
+    if (bypassed !== undefined) {
+      const instead = 'Add RateLimitException to the types in its @Catch, or write onDenied: () => new HttpException("slow down", 429)';
+      this.#warn("bypassed_filter", `the global filter ${bypassed.constructor.name} does not see denials. ${instead}`);
+    }
     const { refusal } = exception;
     const response = host.switchToHttp().getResponse();
     if (response.raw === undefined) {

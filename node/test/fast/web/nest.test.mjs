@@ -1,9 +1,10 @@
 // What only Nest has: the module and its decorators. web-recipes.test.mjs has their usual use.
-import { Catch, Controller, Get, Module, UseGuards } from "@nestjs/common";
+import { Catch, Controller, Get, HttpException, Module, UseGuards } from "@nestjs/common";
 import { APP_FILTER, NestFactory } from "@nestjs/core";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { concurrency } from "ratelimit-rs/concurrency";
 import { RateLimit, RateLimitException, RateLimitModule, SkipRateLimit, rateLimit } from "ratelimit-rs/nest";
 import { served, statuses } from "../../support/servers.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
@@ -88,7 +89,44 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
       a: [LoggedIn()], b: [LoggedIn(), RateLimit(TWO, { key, afterGuards: true })],
       c: [RateLimit(ONE), LoggedIn()], d: [LoggedIn(), RateLimit(ONE)],
     })],
-  }, { "a?user=ada": [200, 429], "a?user=bob": [200], "b?user=ada": [200, 200, 429], c: [403, 429], d: [403, 429] });
+  }, { "a?user=ada": [200, 429], "a?user=bob": [200], "b?user=ada": [200, 200, 429], c: [403, 429], d: [403, 429] }, /^not_inherited: .*Routes.c .*Repeat key/);
+
+  const late = (options) => [LoggedIn(), RateLimit("sliding 9/day", { key, afterGuards: true, ...options })];
+  for (const [title, limit, options] of [["in memory", TWO], ["in a store", TWO, { name, store: "memory://" }], ["with a plan", async () => TWO]]) {
+    each(`what a guard rejects counts under the replaced limit, separately, ${title}`, {
+      imports: [RateLimitModule.forRoot(limit, options)], controllers: [controller({ a: late(), b: late(), c: [] })],
+    }, { "a?user=ada": [200, 200, 200], a: [403, 403, 429], "a?user=bob": [429], "b?user=bob": [200], c: [200, 200, 429] });
+  }
+
+  each("rejected requests that are exempt stay free", {
+    imports: [RateLimitModule.forRoot(ONE, { skip: ({ query }) => "vip" in query, refundIf: (_, { query }) => "refund" in query })],
+    controllers: [controller({
+      a: late(), b: late({ skip: () => true }), c: [LoggedIn(), SkipRateLimit()], d: late({ skip: ({ user }) => user.isAdmin }),
+    })],
+  }, { "a?vip": [403, 403], "a?refund": [403, 403], b: [403, 403], c: [403, 403], d: [403, 429] });
+
+  let nowMs = 0;
+  const nextDay = UseGuards({ canActivate: () => (nowMs += 86_400_000) > 0 });
+  each("rejected requests are denied only until permits return", {
+    imports: [RateLimitModule.forRoot(ONE, { clock: () => nowMs })], controllers: [controller({ a: late(), wait: [nextDay] })],
+  }, { a: [403, 429], wait: [200], "a?again": [403, 429] });
+
+  const jobs = concurrency(5);
+  each("a concurrency limit replaces no rate limit", {
+    imports: [RateLimitModule.forRoot(ONE, { perRoute: true })],
+    controllers: [controller({
+      a: [RateLimit(jobs)], b: [RateLimit(() => jobs)], c: [RateLimit(jobs, { afterGuards: true })], d: [RateLimit(jobs), SkipRateLimit()],
+    })],
+  }, { a: [200, 429], b: [200, 429], c: [200, 429], d: [200, 200] });
+
+  each("SkipRateLimit honors its argument", {
+    imports: [RateLimitModule.forRoot(ONE, { perRoute: true })],
+    controllers: [controller({ a: [], b: [SkipRateLimit(false)], c: [SkipRateLimit({ default: false })] }, SkipRateLimit({ default: true }))],
+  }, { a: [200, 200], b: [200, 429], c: [200, 429] });
+
+  each("a controller without the module's perRoute warns", {
+    imports: [RateLimitModule.forRoot(TWO, { perRoute: true })], controllers: [controller({ a: [], b: [] }, RateLimit(ONE))],
+  }, { a: [200], b: [429] }, /^not_inherited: .*perRoute: true or false/);
 
   each("decorators have enabled from the module", {
     imports: [RateLimitModule.forRootAsync({ useFactory: async () => ({ limit: ONE, enabled: false }) })],
@@ -108,14 +146,22 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
       }
     }),
   });
-  for (const [title, caught, status] of [["for refusals is called", [RateLimitException], 418], ["for all errors is not", [], 429]]) {
+  for (const [title, caught, status, ...warnings] of [
+    ["for refusals is called", [RateLimitException], 418], ["for other errors is not", [TypeError], 429],
+    ["for all errors causes a warning", [], 429, /^bypassed_filter/], ["for HTTP errors causes a warning", [HttpException], 429, /^bypassed_filter/],
+  ]) {
     each(`the application's filter ${title}`, {
       imports: [RateLimitModule.forRoot(ONE)], controllers: [controller({ a: [] })], providers: [filter(...caught)],
-    }, { a: [200, status] });
+    }, { a: [200, status, status] }, ...warnings);
   }
 }
 
 test("wrong options of decorators are errors at start, and calls without HTTP warn", async () => {
+  assert.throws(() => RateLimit({ default: { limit: 3, ttl: 5 } }), /"default" is a throttler. Write @RateLimit/);
+  for (const given of [[3, 60], [{ limit: 3, ttl: 5 }], [[{ limit: 3, ttl: 5 }]]]) assert.throws(() => RateLimit(...given));
+  for (const skip of [{ short: true }, { default: true, long: false }, {}, null, "false"]) {
+    assert.throws(() => SkipRateLimit(skip), { field: "skip" });
+  }
   assert.throws(() => RateLimit(ONE, { ttl: 5 }), /unknown option ttl/);
   assert.throws(() => RateLimit(ONE, { name: "a", store: "nowhere" }), { field: "store" });
   assert.throws(() => rateLimit(ONE, { afterGuards: true }), /Write @RateLimit/);

@@ -1,0 +1,128 @@
+// Checks one limit for a request of Nest.
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { type ExecutionContext, HttpException } from "@nestjs/common";
+import type { Decision } from "../engine/decision.js";
+import type { Refusal } from "../http.js";
+import type { AttachedLimit, Check } from "./attach.js";
+import { chargesOf } from "./charges.js";
+import { holdForRefunds } from "./hold-response.js";
+import { CLIENT_CLOSED, dropIfDisconnected, releaseLater } from "./leases.js";
+import { checkTrust, node, refundLater, routeName, sendOneRetryAfter, setHeaders } from "./node.js";
+import { checkTypes, type LimitOptions } from "./options.js";
+import type { MaybePromise, Platform } from "./platform.js";
+import { notePassed } from "./settle-by-name.js";
+import { noResponse } from "./warnings.js";
+
+/**
+ * Options of the Nest guard, decorator and module.
+ *
+ * @typeParam R - The framework's request, or its context in Koa and Hono.
+ * @typeParam C - The second argument of callbacks, such as Express's response.
+ */
+export interface NestOptions<R, C> extends LimitOptions<R, C> {
+  /**
+   * Returns the exception to throw for a denied request, instead of `RateLimitException`.
+   *
+   * @param context - The execution context of the denied request.
+   * @param decision - The denial.
+   */
+  readonly onDenied?: ((context: ExecutionContext, decision: Decision) => MaybePromise<Error>) | undefined;
+  /** Gives each route separate counters. Defaults to `false`. */
+  readonly perRoute?: boolean | undefined;
+  /**
+   * Checks the limit after all guards, so that the key can come from authentication. Requests that a guard rejects then
+   * count only under a limit that this one replaces. Only for `RateLimitModule` and `@RateLimit`. Defaults to `false`.
+   */
+  readonly afterGuards?: boolean | undefined;
+}
+
+/** The request or the response of Express, or of Fastify, which has Node's in `raw`. */
+export type Either<T> = T & { readonly raw?: T; readonly ip?: string };
+
+export function raw<T>(either: Either<T>): T {
+  return either.raw ?? either;
+}
+
+/** A request with its route, as Express or Fastify has it. */
+export type Routed = Either<IncomingMessage> & {
+  readonly route?: { readonly methods: object; readonly path: unknown };
+  readonly routeOptions?: { readonly method: string | string[]; readonly url: string };
+};
+export type Options = NestOptions<Routed, unknown>;
+export type NestLimit = AttachedLimit<Routed, unknown, Options>;
+
+export const nest: Platform<Routed, unknown> = {
+  hasAddress: true,
+  method: (request) => node.method(raw(request)),
+  path: (request) => String(request.route?.path ?? request.routeOptions?.url ?? request.url),
+  lines: (request, name) => node.lines(raw(request), name),
+  address: (request) => request.ip ?? node.peer(raw(request)),
+  peer: (request) => node.peer(raw(request)),
+  identity: (request) => raw(request),
+  isWorker: node.isWorker,
+  checkTrust,
+  route: ({ route, routeOptions }) =>
+    route ? routeName(Object.keys(route.methods), route.path) : routeName(routeOptions?.method, routeOptions?.url),
+  runLater: "write afterGuards: true in RateLimitModule or @RateLimit",
+  translate({ afterGuards, ...common }: Options) {
+    checkTypes({ afterGuards }, "boolean", "afterGuards");
+    return [common, { afterGuards }];
+  },
+};
+
+/** The exception thrown for a denied request. Catch it in an exception filter to customize the response. */
+export class RateLimitException extends HttpException {
+  /**
+   * Creates the exception for a denied request.
+   *
+   * @param refusal - The default response: its status, content type and body.
+   * @param decision - The denial, or `null` if the request was denied for having no key.
+   */
+  constructor(
+    /** The default response: its status, content type and body. */
+    readonly refusal: Refusal,
+    /** The denial, or `null` if the request was denied for having no key. */
+    readonly decision: Decision | null,
+  ) {
+    const isJson = refusal.contentType.endsWith("json");
+    super(isJson ? (JSON.parse(refusal.body) as object) : refusal.body, refusal.status);
+  }
+}
+
+/** Throws if the limit denies the request. With `check`, the limit takes nothing that a handler could settle. */
+export async function enforce(
+  limit: NestLimit,
+  context: ExecutionContext,
+  check?: Check<Routed, unknown, Options>,
+): Promise<true> {
+  if (context.getType() !== "http") {
+    limit.warn(
+      "not_attached",
+      `calls of the type ${context.getType()} are not limited. Use a Limiter in their handlers`,
+    );
+    return true;
+  }
+  const http = context.switchToHttp();
+  const [request, response] = [http.getRequest<Routed>(), http.getResponse<Either<ServerResponse>>()];
+  if (check === undefined) notePassed(request, limit);
+  const denial = await (check ? limit.evaluateWith(check, request, response) : limit.evaluate(request, response));
+  const charges = chargesOf(raw<IncomingMessage>(request));
+  releaseLater(charges, raw(response), response.raw && http.getResponse());
+  // A timeout may have responded while the limit was being checked.
+  if (!raw(response).headersSent) setHeaders(charges, raw(response));
+  holdForRefunds(charges, raw(response));
+  if (denial === null) {
+    if (dropIfDisconnected(charges, raw(response))) throw new HttpException("Client Closed Request", CLIENT_CLOSED);
+    refundLater(charges, raw(response));
+    return true;
+  }
+  const { refusal, decision, onDenied } = denial;
+  if (onDenied !== undefined && decision !== null) {
+    sendOneRetryAfter(raw(response));
+    const exception = await onDenied(context, decision);
+    if (typeof exception === "object" && exception !== null) throw exception;
+    noResponse(limit.warn, '() => new HttpException("slow down", 429)');
+  }
+  throw new RateLimitException(refusal, decision);
+}

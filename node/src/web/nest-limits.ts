@@ -1,0 +1,118 @@
+// Chooses among the limits of a route, its controller and the module.
+import type { CanActivate, ExecutionContext, NestInterceptor } from "@nestjs/common";
+import { Reflector } from "@nestjs/core";
+import { attach } from "./attach.js";
+import { NamedLimits, namedLimitsOf } from "./named.js";
+import { enforce, type NestLimit, nest } from "./nest-guard.js";
+import { limitUnreached } from "./nest-unreached.js";
+import { isConcurrency } from "./settle-by-name.js";
+
+/** A decorator's limit. It is created lazily, once the module's limit is known. */
+export type Rule = (byDefault: NestLimit | undefined, named: NamedLimits) => NestLimit;
+
+/** What the decorators of a route or a controller say. */
+export interface Level {
+  readonly rules: readonly Rule[];
+  /** The argument of `@SkipRateLimit`. */
+  readonly skips?: boolean;
+}
+
+/** A limit of a request, and the nearer limits that take its place. */
+interface Step {
+  readonly limit: NestLimit;
+  readonly replacedBy: readonly NestLimit[];
+}
+
+/** The metadata with the `Level` of a route or a controller. */
+export const LEVEL = "ratelimit-rs.level";
+/** The request property that lists the steps deferred until after the guards. If set, the others were checked. */
+const WAITING = Symbol.for("ratelimit-rs.waiting");
+export const reflector = new Reflector();
+
+const isLate = (limit: NestLimit): boolean => limit.options.afterGuards === true;
+
+/** Checks the limits of a route's decorators, or else its controller's, or else the module's default. */
+export class Limits implements CanActivate, NestInterceptor {
+  readonly byDefault: NestLimit | undefined;
+  readonly #named: NamedLimits | undefined;
+
+  /** `given` are the arguments of the module. A decorator's guard has none. */
+  constructor(given?: readonly unknown[]) {
+    if (given === undefined) return;
+    this.#named = new NamedLimits();
+    this.byDefault = attach(nest, given, {}, this.#named);
+  }
+
+  canActivate(context: ExecutionContext): true | Promise<true> {
+    const levels = levelsOf(context);
+    if (levels.length > 0) return this.#checkRules(levels, context);
+    return this.byDefault === undefined || this.byDefault.options.afterGuards || enforce(this.byDefault, context);
+  }
+
+  async #checkRules(levels: readonly Level[], context: ExecutionContext): Promise<true> {
+    const request = carrierOf(context);
+    // The module and each decorator add a guard. The first to run checks all limits.
+    if (request[WAITING] !== undefined) return true;
+    const waiting: Step[] = [];
+    request[WAITING] = waiting;
+    for (const step of this.#stepsOf(levels, this.#named ?? namedLimitsOf(applicationOf(context)), context)) {
+      const { limit, replacedBy } = step;
+      if (context.getType() !== "http" || !(isLate(limit) || replacedBy.some(isLate))) {
+        if (!isReplaced(step, request)) await enforce(limit, context);
+        continue;
+      }
+      waiting.push(step);
+      const leavesGuardsOpen = !isLate(limit) && replacedBy.every((own) => isLate(own) || isConcurrency(own, request));
+      if (leavesGuardsOpen) await limitUnreached(limit, replacedBy, context, () => waiting.length === 0);
+    }
+    return true;
+  }
+
+  /** The limits of the first level replace those of the further levels, unless all are dry runs or for other methods. */
+  #stepsOf([level, ...further]: readonly Level[], named: NamedLimits, context: ExecutionContext): Step[] {
+    if (level === undefined) return this.byDefault === undefined ? [] : [{ limit: this.byDefault, replacedBy: [] }];
+    if (level.rules.length === 0 && level.skips) return [];
+    const limits = level.rules.map((rule) => rule(this.byDefault, named));
+    const own = limits.map((limit) => ({ limit, replacedBy: [] }));
+    const applies = (limit: NestLimit) =>
+      context.getType() !== "http" || limit.appliesTo(context.switchToHttp().getRequest());
+    const replacing = limits.filter((limit) => !limit.options.dryRun && applies(limit));
+    if (replacing.length > 0 && level.skips) return own;
+    const outer = this.#stepsOf(
+      level.skips === false ? further.map(({ rules }) => ({ rules })) : further,
+      named,
+      context,
+    );
+    if (replacing.length === 0) return [...outer, ...own];
+    return [...own, ...outer.map(({ limit, replacedBy }) => ({ limit, replacedBy: [...replacedBy, ...replacing] }))];
+  }
+
+  async intercept(...[context, next]: Parameters<NestInterceptor["intercept"]>) {
+    const request = carrierOf(context);
+    const byDefault = this.byDefault?.options.afterGuards ? [{ limit: this.byDefault, replacedBy: [] }] : [];
+    for (const step of request[WAITING]?.splice(0) ?? byDefault) {
+      if (!isReplaced(step, request)) await enforce(step.limit, context);
+    }
+    return next.handle();
+  }
+}
+
+/** A concurrency limit replaces no rate limit. Call this after the nearer limits, whose plan functions may return one. */
+function isReplaced({ limit, replacedBy }: Step, request: object): boolean {
+  return replacedBy.some((own) => !isConcurrency(own, request) || isConcurrency(limit, request));
+}
+
+/** Returns the levels of the route and of its controller, as far as they have decorators. */
+function levelsOf(context: ExecutionContext): Level[] {
+  return [context.getHandler(), context.getClass()].map((target) => reflector.get(LEVEL, target)).filter(Boolean);
+}
+
+/** Returns the application of Express, or the server that all scopes of Fastify have. */
+function applicationOf(context: ExecutionContext): object {
+  const request = context.getType() === "http" ? context.switchToHttp().getRequest() : {};
+  return typeof request.app === "function" ? request.app : (request.server?.server ?? context.getClass());
+}
+
+function carrierOf(context: ExecutionContext): { [WAITING]?: Step[] } {
+  return context.getType() === "http" ? context.switchToHttp().getRequest() : {};
+}
