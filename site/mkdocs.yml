@@ -93,6 +93,7 @@ nav:
   - Performance: docs/performance.md
   - Upgrading: docs/upgrading.md
   - Changelog: CHANGELOG.md
+  - Security: SECURITY.md
   - Internals:
       - ARCHITECTURE.md
       - CONTRIBUTING.md

@@ -14,7 +14,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     let root = Path::new(&env::var("CARGO_MANIFEST_DIR")?).join("../..");
     println!("cargo::rerun-if-changed={}", root.join("docs").display());
     let mut modules = String::new();
-    for page in [pages(&root, false)?, pages(&root.join("core"), false)?, pages(&root.join("docs"), true)?].concat() {
+    let mut all = pages(&root.join("docs"), true)?;
+    for folder in ["", "core", "stores/any", "bindings/tower"] {
+        all.extend(pages(&root.join(folder), false)?);
+    }
+    for page in all {
         println!("cargo::rerun-if-changed={}", page.display());
         let text = fs::read_to_string(&page)?;
         if text.contains("```rust") {
