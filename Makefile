@@ -51,7 +51,7 @@ test: ## Test the core, C, Python, JavaScript and the Redis store
 test-all: ## Run every test
 	@$(RUN) test test-rest
 
-check: ## Check formatting, lints, types, the documentation site and generated files. Changes no source file
+check: ## Check formatting, lints, types, workflows, the documentation site and generated files. Changes no source file
 	@$(RUN) check
 
 tools: ## Install the tools for `make test`, with sudo or brew. FOR=test-rest selects another target
@@ -81,6 +81,8 @@ install: $(if $(RATELIMIT_BUILT),,$(if $(shell command -v $(CARGO);),library)) #
 npm: ## Pack the npm package with this platform's addon, as one archive in target/npm
 	rm -rf "$(TARGET)/npm"
 	node node/build/main.mjs archive "$(TARGET)/npm"
+
+licenses: build-licenses ## Regenerate LICENSE-THIRD-PARTY after a change to Cargo.lock
 
 release-check: ## Build and pack the release artifacts, and test them. Publishes nothing
 	@RELEASE=yes $(RUN) release-check
@@ -152,5 +154,5 @@ check-%:
 build-%:
 	@$(RUN) $@
 
-.PHONY: help demo demo-shared playground docs test test-all test-platforms check tools fix fix-node library install npm release-check
+.PHONY: help demo demo-shared playground docs test test-all test-platforms check tools fix fix-node library install npm licenses release-check
 include tests/rules.mk benches/rules.mk

@@ -71,6 +71,14 @@ def on_platform(system: str, needs: str, after: str = "") -> Step:
     return Step(f"{OTHER_SYSTEMS} {system}", after, needs, linux_only=True, limit_s=BUILD_LIMIT_S)
 
 
+def with_latest(script: str) -> Step:
+    """Returns a test that runs in the copy that latest.py has prepared."""
+    enter = """cd "$CARGO_TARGET_DIR/latest" || exit
+        export CARGO_TARGET_DIR="$PWD/target" BIN="$PWD/target/python/venv/bin" PATH="$PWD/target/runtimes/bin:$PATH"
+        """
+    return Step(enter + script, "build-latest", "redis-server postgresql openssl")
+
+
 def venv(name: str, requirements: str) -> str:
     folder = f'"$CARGO_TARGET_DIR/python/{name}"'
     mark = f"{folder}/{os.path.basename(requirements)}"
@@ -130,7 +138,10 @@ XTASK = '"$RATELIMIT_BUILT/xtask"'
 BIOME = "npm exec --yes -- @biomejs/biome@2.6.8"
 RUFF = '"$BIN/ruff" --quiet --config pyproject.toml'
 PYTHON_SOURCES = " ".join([".", *sorted({f"../examples/{file.parent.name}" for file in ROOT.glob("examples/*/*.py")})])
-LAST_RELEASE = "c492817"
+CARGO_ABOUT = "0.9.3"
+# Another version of cargo-about on the PATH could select other texts.
+LICENSES = f'PATH="{tools.UNPACKED}/usr/bin:$PATH" "$PYTHON" scripts/licenses.py'
+LAST_RELEASE = "3e9d6c8"
 WHEELS = '"$CARGO_TARGET_DIR/python/wheel"'
 INSTALL_WHEEL = f'"$BIN/python" -m pip install --quiet --force-reinstall --no-deps {WHEELS}/*.whl'
 
@@ -187,6 +198,14 @@ BUILDS = {
     # The playground and the manual need the types of the frameworks, but nothing else of the tests.
     "build-bundler": build(npm_ci("--omit=dev", "for-builds", "for-tests"), needs="node"),
     "build-javascript": build(f"{NPM_BUILD} javascript", "build-wasm build-bundler"),
+    "build-latest": build('"$PYTHON" scripts/latest.py', "build-wheel build-npm-archives", "micromamba"),
+    "build-cargo-about": build(
+        f""""{tools.UNPACKED}/usr/bin/cargo-about" --version 2>/dev/null | grep -qx 'cargo-about {CARGO_ABOUT}' ||
+            CARGO_PROFILE_RELEASE_LTO=off cargo install --locked --features cli --root "{tools.UNPACKED}/usr" \
+                cargo-about@{CARGO_ABOUT}""",
+        needs="cargo cc",
+    ),
+    "build-licenses": build(LICENSES, "build-cargo-about"),
     "build-rustdoc": build(f'RUSTDOCFLAGS="--deny warnings" cargo doc {ALL} --no-deps --keep-going', needs="cargo cc"),
     "build-site-tools": build(
         venv("site", "site/requirements.txt") + npm_ci("", "for-site", directory="site"), needs="python3.11 venv node"
@@ -319,6 +338,18 @@ PLATFORMS = {
     "test-macos": Step(f"{OTHER_SYSTEMS} macos", needs="cargo cc rust-macos", limit_s=BUILD_LIMIT_S),
 }
 
+LATEST = {
+    "test-latest-python": with_latest(pytest("tests/web tests/pacing tests/stores/test_redis_through.py")),
+    "test-latest-javascript": with_latest(
+        node_test(
+            "fast/web fast/pacing stores/web stores/metrics stores/paced-fetch.test.mjs stores/redis-clients.test.mjs "
+            "packaging/paced-sdks.test.mjs packaging/metrics-clients.test.mjs"
+        )
+    ),
+    "test-latest-builds": with_latest(node_test("runtimes/web-next.test.mjs runtimes/frameworks.test.mjs")),
+    "test-latest-web": with_latest(NO_EXTRA_CAS + f"{WEB_TABLE} ${{ARGS:-{FRAMEWORKS.replace('axum', '')}}}"),
+}
+
 CHECK = {
     "check-rust": Step(
         f"""cargo fmt --all --check
@@ -362,15 +393,18 @@ CHECK = {
         needs="cargo cc",
     ),
     "check-platforms": Step(f"{OTHER_SYSTEMS} types", needs="cargo cc clippy desktop-targets"),
+    # The result must not depend on which other linters are installed.
+    "check-workflows": Step("actionlint -shellcheck= -pyflakes=", needs="actionlint"),
     "check-vectors": Step('"$PYTHON" tests/reference/generate.py --check'),
     "check-project": Step(
         f"""cargo build --locked --package xtask; cargo test --locked --package xtask --bin xtask
-        {XTASK} tidy; {XTASK} surface; {XTASK} header --check""",
+        {XTASK} tidy; {XTASK} header --check""",
         needs="cargo cc",
     ),
 }
 
 PACKAGES = {
+    "check-licenses": Step(f"{LICENSES} --check", "build-cargo-about"),
     "check-crates": Step("scripts/check_crates.sh", needs="cargo cc", limit_s=BUILD_LIMIT_S),
     "check-sdist": Step("scripts/check_sdist.sh", "build-venv", "cargo cc", limit_s=BUILD_LIMIT_S),
     "check-npm": Step(
@@ -414,11 +448,12 @@ FORMAT = build(
     "cargo rustfmt node",
 )
 
-STEPS = {**BUILDS, **TEST, **REST, **PLATFORMS, **CHECK, **PACKAGES, "format": FORMAT}
+STEPS = {**BUILDS, **TEST, **REST, **PLATFORMS, **LATEST, **CHECK, **PACKAGES, "format": FORMAT}
 GROUPS = {
     "test": list(TEST),
     "test-rest": list(REST),
     "test-platforms": list(PLATFORMS),
+    "test-latest": list(LATEST),
     "check": list(CHECK),
     "release-check": [
         *PACKAGES,

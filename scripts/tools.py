@@ -26,6 +26,8 @@ class Tool:
     rustup: str = ""
     """Arguments with which rustup installs it. This needs no root, and is tried first."""
     advice: str = ""
+    conda: str = ""
+    """Its package on conda-forge, which micromamba installs inside the checkout. For what Debian lacks."""
 
 
 def with_libraries(probe: str, apt: str, brew: str = "") -> Tool:
@@ -48,8 +50,10 @@ DEBIAN_RUST = "rustc-web cargo-web rust-web-src lld-19"
 NEW_NODE = "node -e 'const [a, b] = process.versions.node.split(`.`); process.exit(a * 1000 + +b < 20019 ? 1 : 0)'"
 HAS_POSTGRES = "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb"
 SANITIZES = "echo 'int main(void) { return 0; }' | clang -fsanitize=address,undefined -x c - -o /dev/null"
+CONDA_CREATE = "micromamba create --quiet --yes --override-channels --channel conda-forge"
 
 TOOLS = {
+    "actionlint": Tool(brew="actionlint", conda="actionlint=1.7.12", advice="actionlint, or micromamba to install it"),
     "cargo": Tool(advice="Rust from https://rustup.rs"),
     "cc": Tool("build-essential", probe="command -v cc && command -v c++", advice="a compiler for C and C++"),
     "chromium": Tool("chromium", probe="ls /usr/bin | grep -E '^(chromium|google-chrome)'"),
@@ -95,7 +99,9 @@ TOOLS = {
 
 def environment() -> dict[str, str]:
     """Returns the variables with which the tools are found. Debian keeps some servers off a user's PATH."""
-    return {**os.environ, "PATH": f"{os.environ['PATH']}:/usr/sbin:{UNPACKED}/usr/bin", "PYTHON": sys.executable}
+    from_conda = [f"{UNPACKED}/{name}/bin" for name, tool in TOOLS.items() if tool.conda]
+    path = ":".join([os.environ["PATH"], "/usr/sbin", f"{UNPACKED}/usr/bin", *from_conda])
+    return {**os.environ, "PATH": path, "PYTHON": sys.executable}
 
 
 def shell(command: str, timeout_s: int = 120) -> "subprocess.CompletedProcess[str]":
@@ -172,6 +178,9 @@ def install(names: list[str], is_asked_for: bool = False) -> None:
         if TOOLS[name].rustup and shutil.which("rustup"):
             print(f"rustup {TOOLS[name].rustup}", flush=True)
             attempt(f"rustup {TOOLS[name].rustup}", timeout_s=120)
+        if TOOLS[name].conda and shutil.which("micromamba"):
+            print(f"micromamba create {TOOLS[name].conda}", flush=True)
+            attempt(f'{CONDA_CREATE} --prefix "{UNPACKED}/{name}" {TOOLS[name].conda}')
     packaged = [name for name in missing(names) if packages(name) and not is_backport(name)]
     if packaged and (is_asked_for or (os.geteuid() == 0 and shutil.which("apt-get"))):
         print(command_for(packaged), flush=True)

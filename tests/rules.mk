@@ -46,6 +46,9 @@ tsan: ## Run the tests with threads under ThreadSanitizer
 	RUSTFLAGS=-Zsanitizer=thread $(CARGO) +nightly test --locked -Zbuild-std --target $(HOST) --target-dir $(TARGET)/tsan \
 		$(CORE) --test api threads::
 
+test-latest: ## Test the middleware and clients with the newest frameworks, Python and Node.js LTS
+	@CI=true $(RUN) $@
+
 msrv: ## Build with the oldest supported Rust
 	@if rustup toolchain install $(MSRV) --profile minimal --no-self-update; then \
 		set -x; \
@@ -71,4 +74,4 @@ search-web: build-wheel build-npm build-c build-examples ## Send 4,000 generated
 soak: build-wheel ## Pause and kill stores and processes for two minutes; SOAK='--seconds 1200 --seed 7' for more
 	$(TARGET)/python/venv/bin/python tests/soak/soak.py $(SOAK)
 
-.PHONY: search-web soak mutants mutants-driver fuzz miri tsan msrv host-kills simulate simulate-cluster
+.PHONY: search-web soak mutants mutants-driver fuzz miri tsan test-latest msrv host-kills simulate simulate-cluster

@@ -1,0 +1,82 @@
+"""Copies the checkout to target/latest, and installs the built packages there beside the newest frameworks.
+
+Node.js finds packages by a test's path, so only a copy leaves the pinned ones and their lock files as they are.
+"""
+
+import datetime
+import json
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+from tools import CONDA_CREATE, ROOT, TARGET
+
+COPY = TARGET / "latest"
+RUNTIMES = COPY / "target/runtimes"
+VENV = COPY / "target/python/venv"
+NPM_PROJECTS = ["node/test", "node/test/packaging", "node/test/runtimes"]
+NPM_PACKAGE = "node/test/node_modules/ratelimit-rs"
+
+
+def run(*command: str | Path, cwd: Path = COPY) -> None:
+    subprocess.run(command, cwd=cwd, env={**os.environ, "PATH": f"{RUNTIMES}/bin:{os.environ['PATH']}"}, check=True)
+
+
+def newest_node_lts(today: datetime.date) -> int:
+    """From Node.js 26 on, a major version has the number of its year, and becomes LTS in that October."""
+    year = today.year if today.month > 10 else today.year - 1
+    return year - 2000
+
+
+def copy_checkout() -> None:
+    listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    for name in subprocess.check_output(listing, cwd=ROOT, text=True).split("\0"):
+        if (ROOT / name).is_file():
+            (COPY / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / name, COPY / name)
+    # Tests ask git for the manual's pages.
+    run("git", "init", "--quiet")
+
+
+def install_python_packages() -> None:
+    names = re.findall(r"(?m)^(\S+?)==", (COPY / "python/requirements.txt").read_text())
+    [wheel] = TARGET.glob("python/wheel/*.whl")
+    run("python", "-m", "venv", VENV)
+    run(VENV / "bin/pip", "install", "--quiet", "--no-compile", wheel, *names)
+    run(VENV / "bin/pip", "list")
+
+
+def install_npm_packages(project: Path) -> None:
+    manifest = json.loads((project / "package.json").read_text())
+    for kind in ("dependencies", "devDependencies"):
+        for name, version in manifest.get(kind, {}).items():
+            # An alias, such as express4, stands for its major version.
+            manifest[kind][name] = version.partition(".")[0] if version.startswith("npm:") else "latest"
+    (project / "package.json").write_text(json.dumps(manifest, indent=2))
+    (project / "package-lock.json").unlink()
+    # A plugin that does not list a framework's new version as its peer must not stop the run.
+    run("npm", "install", "--include=dev", "--force", cwd=project)
+    for name in sorted(manifest.get("dependencies", {}) | manifest.get("devDependencies", {})):
+        installed = json.loads((project / "node_modules" / name / "package.json").read_text())
+        print(name, installed["version"], flush=True)
+
+
+def main() -> None:
+    if COPY.exists():
+        shutil.rmtree(COPY)
+    copy_checkout()
+    # With an older Python, pip would select older frameworks.
+    run(*CONDA_CREATE.split(), "--prefix", RUNTIMES, "python-gil", f"nodejs={newest_node_lts(datetime.date.today())}")
+    run("python", "--version")
+    run("node", "--version")
+    install_python_packages()
+    for project in NPM_PROJECTS:
+        install_npm_packages(COPY / project)
+    shutil.copytree(ROOT / NPM_PACKAGE, COPY / NPM_PACKAGE)
+    shutil.copytree(TARGET / "npm-tests", COPY / "target/npm-tests")
+
+
+if __name__ == "__main__":
+    main()
