@@ -13,6 +13,10 @@ permissions:
   contents: read
 
 jobs:
+  gate:
+    if: startsWith(github.ref, 'refs/tags/v')
+    uses: ./.github/workflows/release-gate.yml
+
   package:
     runs-on: ubuntu-24.04
     outputs:
@@ -74,8 +78,8 @@ jobs:
 
   publish:
     # This also runs if an addon's job has timed out or got no runner. The script uploads nothing without the required addons.
-    if: ${{ !cancelled() && needs.package.result == 'success' && startsWith(github.ref, 'refs/tags/v') }}
-    needs: [package, addon]
+    if: ${{ !cancelled() && needs.gate.result == 'success' && needs.package.result == 'success' }}
+    needs: [gate, package, addon]
     runs-on: ubuntu-24.04
     environment: npm
     permissions:

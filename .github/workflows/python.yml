@@ -19,6 +19,10 @@ env:
 # Each job uploads its package as its last step, so a package that has failed its test is never published.
 # Timeouts are on steps: that of a job cancels it, which would stop the release in spite of `continue-on-error`.
 jobs:
+  gate:
+    if: startsWith(github.ref, 'refs/tags/v')
+    uses: ./.github/workflows/release-gate.yml
+
   linux:
     runs-on: ${{ matrix.arch == 'aarch64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
     # If an emulated target fails, the release goes on without its wheel.
@@ -107,7 +111,7 @@ jobs:
         working-directory: python
       - run: |
           pip install --no-index --no-deps dist/*.whl
-          pytest tests --all --ignore tests/package/test_installation.py --ignore tests/test_older.py
+          pytest tests --all --ignore tests/package/test_installation.py --ignore tests/older
         working-directory: python
 
   sdist:
@@ -124,15 +128,15 @@ jobs:
         with: { name: sdist, path: python/dist }
 
   publish:
-    if: startsWith(github.ref, 'refs/tags/v')
-    needs: [linux, desktop, sdist]
+    needs: [gate, linux, desktop, sdist]
     runs-on: ubuntu-24.04
     environment: pypi
     permissions:
       id-token: write
     steps:
       - uses: actions/download-artifact@v8
-        with: { path: dist, merge-multiple: true }
+        # A failed attempt of the tests leaves its logs among the artifacts.
+        with: { pattern: "{wheel-*,sdist}", path: dist, merge-multiple: true }
       - uses: pypa/gh-action-pypi-publish@release/v1
         # So that running the job again completes a partial release.
         with: { skip-existing: true }

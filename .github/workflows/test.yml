@@ -1,16 +1,18 @@
-# Runs the tests for every push and pull request.
+# Runs the tests for every push and pull request, and before a release.
 name: test
 
 on:
   push:
     branches: ["**"]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
 
 concurrency:
-  group: test-${{ github.ref }}
+  # With the name of the calling workflow, so that the two that publish do not cancel each other's tests.
+  group: test-${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
@@ -77,6 +79,8 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with: { node-version: "20" }
+      # It installs actionlint, which Debian lacks.
+      - uses: mamba-org/setup-micromamba@v3
       - run: git config --global --add safe.directory "$PWD"
       - run: make --keep-going check test-rest
       - if: failure()

@@ -1,0 +1,46 @@
+# One pull request per ecosystem and month.
+#
+# These stay old on purpose: python/requirements-oldest.txt, python/tests/older, node/test/oldest, and
+# bindings/java/pom.xml, whose versions are those that Debian packages.
+version: 2
+updates:
+  - package-ecosystem: github-actions
+    directory: /
+    schedule: { interval: monthly }
+    groups:
+      actions: { patterns: ["*"] }
+
+  - package-ecosystem: cargo
+    directory: /
+    schedule: { interval: monthly }
+    # The manifests have the minimum versions for users, and exact ones with their reasons.
+    versioning-strategy: lockfile-only
+    allow:
+      - dependency-type: all
+    groups:
+      crates: { patterns: ["*"] }
+
+  - package-ecosystem: pip
+    directories: [/python, /benches, /node/build, /site, /tests/peers/python]
+    schedule: { interval: monthly }
+    # pyproject.toml has the minimum versions for users.
+    exclude-paths: ["**/requirements-oldest.txt", "**/older/**", "**/pyproject.toml"]
+    ignore:
+      # Later versions drop Python 3.10. `make test-latest` covers the frameworks among them.
+      - { dependency-name: django, update-types: ["version-update:semver-major"] }
+      - dependency-name: django-stubs
+      - dependency-name: fastapi
+      - dependency-name: numpy
+      - dependency-name: uvicorn
+      - dependency-name: websockets
+    groups:
+      python: { patterns: ["*"] }
+
+  - package-ecosystem: npm
+    directories: [/node/build, /node/test, /node/test/packaging, /node/test/runtimes, /site, /tests/peers/javascript]
+    schedule: { interval: monthly }
+    ignore:
+      # Major versions are held for Node.js 20, Express 4 and TypeDoc. `make test-latest` covers newer frameworks.
+      - { dependency-name: "*", update-types: ["version-update:semver-major"] }
+    groups:
+      javascript: { patterns: ["*"] }
