@@ -1,4 +1,4 @@
-"""Test helpers: functions that disable limits, reset them or set their clock, and a manual clock.
+"""Test helpers: functions that list limits, disable them, reset them or set their clock, and a manual clock.
 
 pytest discovers the fixtures `manual_clock`, `no_rate_limits` and `fresh_rate_limits` automatically.
 
@@ -15,15 +15,21 @@ Examples:
 """
 
 import datetime
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import TYPE_CHECKING
 
 # pytest imports this module at every start. `ratelimit.web` is imported on use, because it needs a file that
 # uninstalling the older `ratelimit` package deletes.
 from .. import _process  # noqa: F401  Warns of that.
 from .._ratelimit import ManualClock, _clear_memory, _disable_all, _set_clock
 
-__all__ = ["ManualClock", "clear_limits", "limits_off", "use_clock"]
+if TYPE_CHECKING:
+    from ..web import RateLimit
+    from ..web._listing import Listed
+
+__all__ = ["ManualClock", "clear_limits", "limits_off", "route_limits", "use_clock"]
 
 _clocks: dict[object, ManualClock | Callable[[], int]] = {}
 """The clock of each active `use_clock` block. The last one applies."""
@@ -113,3 +119,54 @@ def clear_limits(*, everything: bool = False) -> None:
             report_once("not_cleared: clear_limits cannot use an async client of Redis. Write await limiter.aclear()")
         else:
             limiter.clear()
+
+
+def route_limits(app: object = None) -> "dict[str, list[RateLimit]]":
+    """Returns the limits that each route enforces, so that a test can find routes without one.
+
+    It resolves defaults, exemptions and `methods` as a request does, and leaves out dry runs and disabled limits.
+    `limits_off` does not change the result. It calls none of your functions, such as `skip` or a plan function, and
+    does not see a limit on a function that a view calls.
+
+    Args:
+        app: A Flask, FastAPI or Starlette application. Leave it out for the current Django project.
+
+    Returns:
+        For each method and path, such as `"POST /login"`, its limits, outermost first. HEAD beside GET and automatic
+        OPTIONS are left out. A view that takes all methods is listed for GET, POST, PUT, PATCH and DELETE.
+
+    Raises:
+        TypeError: `app` is none of these.
+
+    Examples:
+        >>> from flask import Flask
+        >>> from ratelimit.testing import route_limits
+        >>> from ratelimit.web import RateLimit
+        >>> app = Flask("shop", static_folder=None)
+        >>> @app.route("/login", methods=["GET", "POST"])
+        ... @RateLimit("5/minute", name="login", methods=["POST"]).flask
+        ... def login(): ...
+        >>> {route: [limit.name for limit in limits] for route, limits in route_limits(app).items()}
+        {'GET /login': [], 'POST /login': ['login']}
+    """
+    from ..web._listing import unshadowed
+
+    return {name: route.enforced() for name, route in unshadowed(_list_routes(app)).items()}
+
+
+def _list_routes(app: object) -> "Iterator[Listed]":
+    if app is None and "django" in sys.modules:
+        from ..web.django._listing import list_routes as of_django
+
+        return of_django()
+    if "flask" in sys.modules and isinstance(app, sys.modules["flask"].Flask):
+        from ..web.flask._routes import list_routes as of_flask
+
+        return of_flask(app)
+    if "starlette" in sys.modules:
+        from ..web.asgi._listing import has_routes, list_routes
+
+        if has_routes(app):
+            return list_routes(app)
+    rule = "must be a Flask, FastAPI or Starlette application. In Django leave it out"
+    raise TypeError(f"app is {type(app).__name__}, {rule}")

@@ -70,6 +70,8 @@ class Charges:
         """Outermost first."""
         self.attached: list[Entry] = []
         """The limits that the headers of an allowed request show."""
+        self.reached: list[object] = []
+        """The `RateLimit`s of the route that the request has come to, also those that did not check it."""
 
     def mark_served(self, first: int) -> None:
         """Records that a decorated function has run, whose charges begin at `first`.

@@ -71,9 +71,13 @@ class Request(ABC):
         """Returns whether the limit is a middleware or belongs to the route. Otherwise the handler is running."""
         return True
 
-    def is_site_wide(self) -> bool:
-        """Returns whether the limit is the middleware of a whole application, in ASGI or Django."""
+    def stays_default(self) -> bool:
+        """Returns whether a limit in this place is a default even if it has `override_defaults`, as from its group."""
         return False
+
+    def end(self, can_wait: bool) -> None:
+        """Prepares the request for callbacks that run after its handler."""
+        self.can_wait = can_wait
 
     def release_at_end(self, lease: Lease) -> None:  # noqa: B027
         """Has the framework release a place after the response. The ASGI and WSGI middleware do that themselves."""

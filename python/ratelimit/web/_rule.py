@@ -9,16 +9,16 @@ from .._limiter import Limiter
 from .._ratelimit import Decision, Policy, _denies_missing_key, _Terms
 from .._shared import SharedLimiter
 from .._store import is_async
-from ._charges import Charge
+from ._charges import Charge, Entry
 from ._dry_run import DryRunLog, warn_of_shared_counters
 from ._function import Callback
 from ._limiters import RATE_OPTIONS, AnyLimiter, Limiters, has_async_client, in_use, only_counts
 from ._report import report_once, track_limiter
 from ._request import Request
 from ._workers import warn_of_workers
-from .exchange import Denial, Exchange
+from .exchange import Check, Denial, Exchange
 from .keys import by_ip, source_of
-from .options import Options, methods_of, refunds_of
+from .options import Options, functions_of, methods_of, refunds_of
 
 AnyLimit: TypeAlias = AnyLimiter | Concurrency
 Attached: TypeAlias = tuple[AnyLimit, _Terms, bool]
@@ -29,12 +29,18 @@ ACHECK = Handle.acheck
 NOT_INHERITED = ("name", "names", "skip")
 """A limit that a plan function returns keeps its own names, and the outer `skip` has already run."""
 
+PLACES_PER_ROUTE = (
+    'split_over_routes: the concurrency limit "{}" takes per_route from its group, so a key has separate places on '
+    "each route. Give the limit per_route=False to share them, or per_route=True to keep this"
+)
+
 
 class Rule:
     """A limiter, or a plan function that selects one, with the options for counting a request."""
 
     def __init__(self, limit: AnyLimit | Callback, limiters: Limiters, options: Options) -> None:
         self.limit = limit
+        self.has_plans = isinstance(limit, Callback)
         self.limiters = limiters
         self.options = options
         self.of_group: set[str] = set()
@@ -42,7 +48,7 @@ class Rule:
         self.key = source_of(options.get("key", by_ip))
         cost = options.get("cost", 1)
         self._cost = cost if isinstance(cost, int) else Callback("cost", cost)
-        self._skip = optional("skip", options.get("skip"))
+        self._skips = [Callback("skip", function) for function in functions_of(options.get("skip"))]
         self._on_denied = optional("on_denied", options.get("on_denied"))
         self.refund_if = optional("refund_if", refunds_of(options.get("refund_if")))
         self._denies_missing_key = _denies_missing_key(options.get("on_missing_key", "allow"))
@@ -64,20 +70,20 @@ class Rule:
         """Checks the request and records the decision in the exchange under `owners`. Returns the denial, if any."""
         if request.method == "OPTIONS" and not self._counts_preflight and request.is_preflight():
             return await self.bypass(exchange)
-        if self._skip is not None:
-            skipped = await self._skip.call(request.can_wait, request.given())
-            self._skip.warn_if_not_bool(skipped)
-            if skipped:
-                return await self.bypass(exchange)
+        if self._skips and await self.skips(request):
+            return await self.bypass(exchange)
         attached = self._attached
         if attached is None:
             chosen = await cast(Callback, self.limit).call(request.can_wait, request.given())
             plan = self._read_plan(chosen, request.method)
             if not isinstance(plan, tuple):
+                exchange.reached.append(chosen)
                 if plan is None:
                     return None
+                exchange.selected = plan.limit
                 return await (plan.try_out if plan.dry_run else plan.decide)(request, exchange, (*owners, chosen))
             attached = plan
+            exchange.selected = plan[0]
         limiter, terms, is_shared = attached
         if not self._has_seen_workers and not is_shared:
             self._has_seen_workers = True
@@ -107,9 +113,9 @@ class Rule:
             exchange.charges.append(charge)
             return None
         if exchange.is_preview:
-            if self.dry_run or only_counts(limiter) or (decision := limiter.peek(key, cost)):
-                return None
-            return await exchange.deny(request, (terms, decision), key)
+            if not self.dry_run:
+                exchange.previewed = Check(self, limiter, terms, key, cost)
+            return None
         if is_awaited and request.can_wait:
             decision = await limiter.acheck(key, cost)
         else:
@@ -129,13 +135,30 @@ class Rule:
             exchange.attached.append((terms, decision))
             return None
         charge.state = "closed"
-        denial = await exchange.deny(request, (terms, decision), key)
-        return denial if self._on_denied is None else await customize(denial, self._on_denied, request, exchange)
+        return await self.deny(request, exchange, (terms, decision), key)
+
+    async def skips(self, request: Request) -> bool:
+        for skip in self._skips:
+            skipped = await skip.call(request.can_wait, request.given())
+            skip.warn_if_not_bool(skipped)
+            if skipped:
+                return True
+        return False
+
+    async def deny(self, request: Request, exchange: Exchange, entry: Entry, key: Any) -> Denial:
+        """Denies a request, with the response of `on_denied` if there is one."""
+        denial = await exchange.deny(request, entry, key)
+        if self._on_denied is not None:
+            custom = await self._on_denied.call(request.can_wait, request.given(), denial.decision)
+            denial = exchange.denial = denial._replace(custom=custom)
+        return denial
 
     async def _hold(
         self, request: Request, exchange: Exchange, jobs: Concurrency, terms: _Terms, key: Any
     ) -> Denial | None:
         """Takes a place until the end of the response, without waiting for one."""
+        if self.per_route and "per_route" in self.of_group:
+            report_once(PLACES_PER_ROUTE.format(self.name_of(jobs)))
         lease = await jobs._aacquire(key, 0) if request.can_wait else jobs._acquire(key, 0)
         charge, decision = Charge(), lease.decision
         charge.rule, charge.owners, charge.limiter, charge.key = self, (), jobs._wide, key
@@ -152,8 +175,7 @@ class Rule:
         elif self.dry_run:
             self._dry_run_log.write(self.name_of(jobs), request, decision)
         else:
-            denial = await exchange.deny(request, (terms, decision), key)
-            return denial if self._on_denied is None else await customize(denial, self._on_denied, request, exchange)
+            return await self.deny(request, exchange, (terms, decision), key)
         return None
 
     async def try_out(self, request: Request, exchange: Exchange, owners: tuple[object, ...]) -> Denial | None:
@@ -172,9 +194,22 @@ class Rule:
 
     async def bypass(self, exchange: Exchange) -> Denial | None:
         """Lets a request pass without a check."""
+        self.reserve_names(exchange)
+        return None
+
+    def reserve_names(self, exchange: Exchange) -> None:
         if self._attached:
             self._reserve_names(exchange, self._attached[1])
-        return None
+
+    def release_names(self, exchange: Exchange) -> None:
+        """Undoes `reserve_names`."""
+        if self._attached and (self._attached[1], None) in exchange.attached:
+            exchange.attached.remove((self._attached[1], None))
+
+    @property
+    def name(self) -> str:
+        of_limiter = None if isinstance(self.limit, Callback) else own_name(self.limit)
+        return self.options.get("name") or of_limiter or "default"
 
     def name_of(self, limiter: AnyLimit, decision: Decision | None = None) -> str:
         """Returns the limit's name for a log, or with `names` that of the deciding policy."""
@@ -236,7 +271,8 @@ class Rule:
         """Raises a TypeError if a callback or the store is async, which the interface `where` cannot await."""
         limit = self.limit
         given = {"limit": limit.function if isinstance(limit, Callback) else None, **self.options}
-        names = [name for name in ("limit", "cost", "skip", "on_denied", "store") if is_async(given.get(name))]
+        names = [name for name in ("limit", "cost", "on_denied", "store") if is_async(given.get(name))]
+        names += ["skip" for skip in self._skips if is_async(skip.function)]
         names += ["key"] if self.key.is_async else []
         names += ["store"] if not isinstance(limit, Callback) and has_async_client(limit) else []
         if names:
@@ -280,7 +316,7 @@ class Rule:
         if terms is None:
             original = chosen._original or chosen
             if original not in self._by_limiter:
-                if isinstance(original, Limiter) or (isinstance(original, Concurrency) and not original._has_store):
+                if not isinstance(original, SharedLimiter):
                     self._check_store_of(original)
                 if not isinstance(original, Concurrency):
                     self._check_lockout(original._lockout_ms)
@@ -327,6 +363,8 @@ class Rule:
             )
 
     def _check_store_of(self, chosen: AnyLimit | Callback) -> None:
+        if isinstance(chosen, Concurrency) and chosen._has_store:
+            return
         if "store" in self.limiters.options and (isinstance(chosen, Callback) or not chosen._is_shared):
             report_once(
                 f"ignored_option: store is for texts, but {self.limit} returned a limit that counts in this process. "
@@ -356,12 +394,6 @@ def rule_of(limit: Any, limiters: Limiters, options: Options) -> Rule:
     if isinstance(cost := options.get("cost"), int):
         Limiter("1/day").peek("any", cost)
     return rule
-
-
-async def customize(denial: Denial, on_denied: Callback, request: Request, exchange: Exchange) -> Denial:
-    custom = await on_denied.call(request.can_wait, request.given(), denial.decision)
-    denial = exchange.denial = denial._replace(custom=custom)
-    return denial
 
 
 def rate_options(options: Options) -> list[str]:

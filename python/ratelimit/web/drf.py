@@ -1,5 +1,6 @@
 """The throttle for Django REST framework views."""
 
+import copy
 import functools
 import math
 from contextlib import suppress
@@ -12,8 +13,10 @@ from rest_framework.throttling import BaseThrottle
 
 from .._concurrency.lease import Lease
 from ._function import run
+from ._limiters import only_counts
 from ._report import report_once
 from ._request import carrier
+from ._targets import wrong_target
 from .django import DjangoRequest, response_of
 from .django._routes import class_and_action
 from .exchange import NAME, Denial, Exchange, Withdrawn
@@ -55,12 +58,20 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
     The framework renders denials in its own format.
 
     Args:
-        limit: The limit to enforce.
+        limit: The limit to enforce. Leave it out for `limit.drf` and its subclasses, which have one.
     """
 
-    def __init__(self, limit: RateLimit) -> None:
-        self._limit = limit
-        self._wait: float | None = None
+    _limit: RateLimit
+    _wait: float | None = None
+
+    def __init__(self, limit: RateLimit | None = None) -> None:
+        if hasattr(type(self), "_limit"):
+            if limit is not None:
+                raise wrong_target("drf", limit)
+        elif limit is None:
+            raise TypeError("limit is missing. Write throttle_classes = [limit.drf], or subclass limit.drf")
+        else:
+            self._limit = limit
 
     def __call__(self, *wrong: NoReturn) -> "RateLimitThrottle":
         """Creates the throttle for one request, so that `throttle_classes = [limit.drf()]` works too.
@@ -68,7 +79,9 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         Args:
             *wrong: Do not pass arguments. This parameter only catches the use of `limit.drf()` as a decorator.
         """
-        return self._limit.drf(*wrong)
+        if wrong:
+            raise wrong_target("drf", wrong[0])
+        return copy.copy(self)
 
     def allow_request(self, request: Request, view: Any) -> bool:
         """Checks a request against the limit, and returns whether it is allowed.
@@ -77,13 +90,15 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
             request: The REST framework's request.
             view: The view instance that handles it.
         """
-        held = carrier(request._request)
+        # A unit test may pass Django's request.
+        plain = getattr(request, "_request", request)
+        held = carrier(plain)
         exchange = held.get(NAME)
         if exchange is None:
             exchange = held[NAME] = Exchange()
             report_once(MISSING_MIDDLEWARE)
-        is_default = has_default_throttles(view)
-        throttled = ThrottledRequest(request._request.META, request)
+        is_default = are_default_throttles(getattr(view, "throttle_classes", None))
+        throttled = ThrottledRequest(plain.META, request)
         throttled.view = view
         # The framework calls every throttle, even after one has denied the request, and reports the longest wait.
         if exchange.denial is not None:
@@ -120,13 +135,23 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         preview = Exchange()
         preview.is_preview = True
         with suppress(Exception):
-            if denial := run(self._limit.decide(request, preview, is_default)):
-                return wait_of(denial)
+            run(self._limit.decide(request, preview, is_default))
+            check = preview.previewed
+            if check and not only_counts(check.limiter) and not (decision := check.limiter.peek(check.key, check.cost)):
+                return wait_of(run(preview.deny(request, (check.terms, decision), check.key)))
         return None
 
 
-def has_default_throttles(view: Any) -> bool:
-    throttles = getattr(view, "throttle_classes", None)
+def throttle_class_of(limit: RateLimit) -> type[RateLimitThrottle]:
+    """Implements `RateLimit.drf`."""
+
+    class Throttle(RateLimitThrottle):
+        _limit = limit
+
+    return Throttle
+
+
+def are_default_throttles(throttles: object) -> bool:
     # After `override_settings` the setting is a new list, and views keep the one that `APIView` has read.
     return throttles is api_settings.DEFAULT_THROTTLE_CLASSES or throttles is api_view().throttle_classes
 

@@ -3,16 +3,20 @@
 import json
 import math
 from collections.abc import Iterable
-from typing import Any, AnyStr, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, AnyStr, NamedTuple, TypeVar
 
 from .._guard import RateLimited
 from .._limiter import Key
 from .._ratelimit import Decision, _http_respond, _missing_key_refusal, _Terms
 from ..exception import RateLimitException
 from ._charges import Charges, Entry
+from ._limiters import AnyLimiter
 from ._report import report_once
 from ._request import ACCEPT, Request, carrier
-from ._settling import Outcome
+
+if TYPE_CHECKING:
+    from ._rule import Rule
+    from .limit import RateLimit
 
 T = TypeVar("T")
 
@@ -80,6 +84,16 @@ class Withdrawn(NamedTuple):
     """None if any response with the status counts as this denial."""
 
 
+class Check(NamedTuple):
+    """How an enforced rate limit would check a request."""
+
+    rule: "Rule"
+    limiter: AnyLimiter
+    terms: _Terms
+    key: Key
+    cost: int
+
+
 class Exchange(Charges):
     """Collects the decisions for one request. The outermost limit creates it, and inner limits add to it."""
 
@@ -88,13 +102,20 @@ class Exchange(Charges):
     withdrawn: tuple[Withdrawn, ...] = ()
     has_default = False
     """Whether an overridable application-wide limit applies."""
+    replaced: "tuple[tuple[RateLimit, Request], ...]" = ()
+    """The default limits that have stood back for a limit which the request has not reached yet."""
+    declined: tuple[object, ...] = ()
+    """The limits that were expected to replace the defaults, but have selected a concurrency limit."""
+    selected: object = None
+    """The limiter that the latest plan function has selected."""
     has_sender = False
     """Whether a middleware or hook will add the headers to the response."""
     is_in_django = False
     """Whether Django's middleware or a decorated function is running, and will see the response."""
     is_finalized = False
     is_preview = False
-    """Whether limits only report their denial, and take no permits."""
+    """Whether a limit only sets `previewed`, and takes no permits."""
+    previewed: Check | None = None
 
     async def deny(self, request: Request, entry: Entry, key: Key | None = None) -> Denial:
         """Denies a request by a limit. Only a denial on the way in rolls back the outer limits."""
@@ -128,7 +149,7 @@ class Exchange(Charges):
         return response
 
     async def refund(self, status: int, can_wait: bool) -> None:
-        """Applies the refunds for a response with this status. If `may_refund`, call it before `finalize`."""
+        """Applies what depends on the response's status. If `may_refund` or `replaced`, call it before `finalize`."""
         # A WSGI application may call `start_response` again.
         if not self.is_finalized:
             self.is_finalized = True
@@ -137,7 +158,17 @@ class Exchange(Charges):
                     self.denial = each.denial
             if self.denial is None:
                 await self.refund_by_status(status, can_wait)
+            if self.replaced:
+                await self.count_early_end(status, can_wait)
         await self.flush(can_wait)
+
+    async def count_early_end(self, status: int, can_wait: bool) -> None:
+        """Counts a request that has not reached the limit which replaces its defaults. A denied one costs nothing."""
+        replaced, self.replaced = self.replaced, ()
+        if self.denial is None:
+            for default, request in replaced:
+                request.end(can_wait)
+                await default._early_ends.count(default._rule, request, status)
 
     def finalize(self) -> list[HeaderPair]:
         """Records that the response has started, and returns its rate limit headers."""
@@ -195,14 +226,11 @@ def decisions(request: object) -> list[Decision]:
     return [charge.decision for charge in exchange.charges if charge.decision is not None] if exchange else []
 
 
-def close_charges(request: object, limit: object, cost: Outcome) -> None:
-    """Implements `settle`, `refund` and `reset` of `RateLimit`."""
+def exchange_of(request: object) -> Exchange | None:
+    """Returns the exchange of a framework's request, also after its response, or None if no limit has seen it."""
     held = carrier(request)
-    if exchange := held.get(NAME) or held.get(FINISHED):
-        if cost == "reset":
-            exchange.reset(limit)
-        else:
-            exchange.correct(limit, cost)
+    exchange: Exchange | None = held.get(NAME) or held.get(FINISHED)
+    return exchange
 
 
 UNNAMED = _Terms("1/second", [], "off", 429)

@@ -12,9 +12,11 @@ from .._guard import RateLimited
 from ._report import report_once
 from ._targets import wrong_target
 from .asgi import AsgiRequest, Receive, Scope, Send, add_headers, respond, with_method
+from .asgi._routers import is_own
 from .asgi._starlette import RefusedRequest, dependencies_of, single_routes, with_handler
 from .exchange import NAME, Denial, Exchange
 from .limit import RateLimit
+from .routes import Route
 
 HANDLERS = "starlette.exception_handlers"
 """The scope key that holds Starlette's handlers, by exception type and by status."""
@@ -79,6 +81,18 @@ def dependency_of(limit: RateLimit) -> Callable[[], Any]:
     """Implements `RateLimit.fastapi`."""
     document_denials()
 
+    own_by_endpoint: dict[object, bool] = {}
+
+    def is_default(route: Route, endpoint: object, top: object) -> bool:
+        """Returns whether the limit is a default on a route, which only that of a router with `per_route` is."""
+        if not limit._rule.per_route or limit._override_defaults:
+            return False
+        if not (route.is_exempt or route.overriding):
+            return True
+        if (route.name, id(endpoint)) not in own_by_endpoint:
+            own_by_endpoint[route.name, id(endpoint)] = is_own((check_limit, dependency), endpoint, top)
+        return not own_by_endpoint[route.name, id(endpoint)]
+
     async def check_limit(connection: HTTPConnection) -> None:
         scope = connection.scope
         exchange = scope.get(NAME)
@@ -86,8 +100,9 @@ def dependency_of(limit: RateLimit) -> Callable[[], Any]:
             exchange = scope[NAME] = Exchange()
             report_once(MISSING_MIDDLEWARE)
         given = connection if scope["type"] == "http" else with_method(connection)
-        # A dependency cannot tell whether it covers one route or many, but `per_route` implies many.
-        denial = await limit.decide(AsgiRequest(scope, given), exchange, limit._rule.per_route)
+        request = AsgiRequest(scope, given)
+        as_default = limit._rule.per_route and is_default(request.route(), scope.get("endpoint"), scope.get("router"))
+        denial = await limit.decide(request, exchange, as_default)
         if denial is not None:
             denial = with_handler(denial, scope)
             handlers = scope.get(HANDLERS, ({},))[0]
@@ -99,6 +114,7 @@ def dependency_of(limit: RateLimit) -> Callable[[], Any]:
     dependency = Dependency(check_limit, use_cache=False)
     for function in (check_limit, dependency):
         vars(function)["is_rate_limit"] = True
+        vars(function)["is_default"] = is_default
         limit._mark(function)
     return cast(Callable[[], Any], dependency)
 

@@ -11,6 +11,7 @@ from .._in_use import Owner
 from .._limiter import Limiter
 from .._ratelimit import Policy
 from .._shared import SharedLimiter, shared
+from ._early_ends import EarlyEnds
 from ._handed_out import HandedOut
 from ._limiters import LIMITER_OPTIONS, RATE_OPTIONS, IdleLimiters, Limiters, Policies, in_use
 from ._report import report_once
@@ -19,7 +20,7 @@ from ._rule import Rule, rule_of
 from .exchange import Denial, Exchange
 from .limit import Plans, RateLimit
 from .options import Options, check_options
-from .routes import mark_override
+from .routes import mark
 
 if TYPE_CHECKING:
     from flask import Flask
@@ -34,6 +35,10 @@ NOT_CONFIGURED = (
 STORE_DROPPED = (
     "not_configured: a configuration without a store has replaced one that had it, so the group now counts in the "
     'memory of this process. Give the store again, or "memory://"'
+)
+SKIP_REPLACED = (
+    'ignored_option: the limit "{}" has its own skip, so that of its group does not apply. Write skip=[of_group, own] '
+    "for both, or skip=[own] to keep this"
 )
 
 groups: "WeakSet[Limits]" = WeakSet()
@@ -247,7 +252,10 @@ class Configuration:
 
     def rule_of(self, limit: Any, own: Options) -> Rule:
         if isinstance(limit, (Limiter, SharedLimiter, Concurrency)):
-            left_out = LIMITER_OPTIONS + (RATE_OPTIONS if isinstance(limit, Concurrency) else ())
+            left_out: tuple[str, ...] = LIMITER_OPTIONS
+            if isinstance(limit, Concurrency):
+                # It does not limit the rate, so it is no substitute for a default that does.
+                left_out += (*RATE_OPTIONS, "override_defaults")
             inherited = {name: value for name, value in self.defaults.items() if name not in left_out}
             return rule_of(limit, Limiters(own), cast(Options, {**inherited, **own}))
         options = self._complete(own)
@@ -302,11 +310,15 @@ class GroupLimit(RateLimit):
         self._group, self._limit, self._options = group, tuple(limit) if is_iterator else limit, options
         self._requirements: dict[Callable[[Rule, str], None], str] = {}
         self.enabled = options.get("enabled", True)
+        self._early_ends = EarlyEnds()
         self._use(self._rule_in(group._configuration))
 
     def _rule_in(self, configuration: Configuration) -> Rule:
         rule = configuration.rule_of(self._limit, self._options)
         rule.of_group = rule.options.keys() - self._options.keys()
+        own_skip = self._options.get("skip")
+        if callable(own_skip) and configuration.defaults.get("skip") not in (None, own_skip):
+            report_once(SKIP_REPLACED.format(rule.name))
         for requirement, where in list(self._requirements.items()):
             requirement(rule, where)
         return rule
@@ -329,12 +341,15 @@ class GroupLimit(RateLimit):
             return RateLimit.decide(self, request, exchange, is_default)
         return self._rule.bypass(exchange)
 
+    def _is_active(self) -> bool:
+        return self._group._opened().is_active and self.enabled
+
     def _applies_to(self, method: str) -> bool:
         return self._group._opened().is_active and super()._applies_to(method)
 
     def _mark(self, view: object) -> None:
         # A later configuration may set `override_defaults`.
-        mark_override(view, self)
+        mark(view, self, may_override=True)
 
 
 def require_name(name: object) -> None:

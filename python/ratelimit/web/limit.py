@@ -1,21 +1,25 @@
 """`RateLimit`: a limit for HTTP requests, and the methods that attach it to each framework."""
 
+import sys
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeAlias, TypeVar, overload
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeAlias, TypeVar, cast, overload
 
 from .._concurrency import Concurrency
 from .._limiter import Limiter
 from .._shared import SharedLimiter
+from ._defaults import effect_of, override, stand_back
+from ._early_ends import EarlyEnds
 from ._function import Callback
 from ._limiters import Limiters, Policies
 from ._report import report_once
 from ._request import Request
 from ._rule import Rule, rule_of
 from ._settling import check_true_cost
-from ._targets import check_target, wrong_target
-from .exchange import Denial, Exchange, close_charges
+from ._targets import check_target
+from .exchange import Denial, Exchange, exchange_of
 from .options import Options, check_options
-from .routes import Exemption, Marks, mark_override
+from .routes import Marks, mark
 
 if TYPE_CHECKING:
     from flask import Blueprint, Flask
@@ -33,9 +37,13 @@ ViewClass = TypeVar("ViewClass", bound=type[Any])
 Choice: TypeAlias = "Policies | Limiter | SharedLimiter | Concurrency | RateLimit | None"
 Plans: TypeAlias = "Callable[[Any], Choice | Awaitable[Choice]] | Callable[[], Choice | Awaitable[Choice]]"
 
-NOT_REPLACED = (
-    "ignored_option: override_defaults has no effect, because the default limit cannot see this limit. Attach it "
-    "directly to the view, or write @exempt there"
+NOT_RESET = (
+    'not_attached: reset(request) did nothing, because the limit "{name}" is not on the route of this request. '
+    "Reset by key instead: {limiter}.reset({key})"
+)
+ROUTE_IN_KEY = (
+    '. The route is the limited one: its endpoint in Flask ("auth.login"), its methods and path in FastAPI '
+    '("POST /login"), or its pattern in Django ("/login/")'
 )
 
 disabled_blocks: list[object] = []
@@ -68,7 +76,8 @@ class RateLimit:
         names (Sequence[str]): One name per policy for the response headers, instead of `name`.
         refund_if (Callable | range | list): Which responses are refunded: a function of the status, or statuses such as
             `range(200, 400)`.
-        skip (Callable): A function of the request that returns True to bypass the limit.
+        skip (Callable | list): A function of the request that returns True to bypass the limit, or a list of them, of
+            which one is enough.
         methods (list): The HTTP methods that are limited, such as `["POST"]`. GET includes HEAD. Defaults to all.
         on_denied (Callable): A function of the request and the decision that returns a custom response or body (str,
             bytes, dict or list), or None for the default response.
@@ -85,8 +94,8 @@ class RateLimit:
         enabled (bool): Whether the limit is active. Defaults to True.
         per_route (bool): Whether each route has separate counters. Static files are then not counted. Defaults to
             False.
-        override_defaults (bool): On a route, whether this limit replaces the application-wide limits. Defaults to
-            False.
+        override_defaults (bool): On a route, whether this limit replaces the application-wide limits. Requests that end
+            before it, as in authentication, still count under their policies. Defaults to False.
         overridable (bool): Whether a route's `override_defaults` replaces this limit. `@exempt` always does. Defaults
             to True.
         store (str | Cluster | RedisThrough | Callable): The store that shares the counters between processes: a URL
@@ -112,6 +121,8 @@ class RateLimit:
         ValueError: ...
     """
 
+    _throttle: "type[RateLimitThrottle] | None" = None
+
     def __init__(
         self,
         limit: "Policies | Limiter | SharedLimiter | Concurrency | Plans",
@@ -120,18 +131,24 @@ class RateLimit:
         check_options(options)
         self.enabled = options.get("enabled", True)
         """Whether the limit is active. It can be changed at runtime."""
+        self._early_ends = EarlyEnds()
         self._use(rule_of(limit, Limiters(options), options))
 
     def _use(self, rule: Rule) -> None:
         self._rule = rule
         self._override_defaults = rule.options.get("override_defaults", False)
-        self._waived_by = Exemption.OVERRIDABLE if rule.options.get("overridable", True) else Exemption.ALL
+        self._is_overridable = rule.options.get("overridable", True)
         if self._override_defaults:
             Marks.exist = True
 
     def __repr__(self) -> str:
         limit = self._rule.limit
         return f"RateLimit({limit.function if isinstance(limit, Callback) else limit!r})"
+
+    @cached_property
+    def name(self) -> str:
+        """The limit's `name` option, or else the name of its limiter, or else `"default"`."""
+        return self._rule.name
 
     @property
     def limiter(self) -> "Limiter | Any | None":
@@ -151,7 +168,8 @@ class RateLimit:
         Args:
             request: The framework's request object, an ASGI scope or a WSGI environ.
         """
-        close_charges(request, self, None)
+        if exchange := exchange_of(request):
+            exchange.correct(self, None)
 
     def settle(self, request: object, cost: int) -> None:
         """Corrects the current request's cost from within its handler, charging or releasing the difference.
@@ -169,7 +187,8 @@ class RateLimit:
             TypeError: `cost` is not an integer.
         """
         check_true_cost(cost)
-        close_charges(request, self, cost)
+        if exchange := exchange_of(request):
+            exchange.correct(self, cost)
 
     def reset(self, request: object) -> None:
         """Forgets the key that the current request was checked with, as after a successful login, and lifts its block.
@@ -177,10 +196,19 @@ class RateLimit:
         Like `settle`, it is not awaited, and does nothing if the limit did not check the request. A later `refund` or
         `settle` of the request has no effect.
 
+        On a route without this limit, it logs a warning. There, call `limit.limiter.reset(key)`, or with `per_route`
+        `limit.limiter.reset((route, key))`.
+
         Args:
             request: The framework's request object, an ASGI scope or a WSGI environ.
         """
-        close_charges(request, self, "reset")
+        exchange = exchange_of(request) or Exchange()
+        exchange.reset(self)
+        if self not in exchange.reached and self._is_active() and not disabled_blocks:
+            rule = self._rule
+            limiter = "the_plans_limiter" if rule.has_plans else "limit.limiter"
+            warning = NOT_RESET.format(name=rule.name, limiter=limiter, key="(route, key)" if rule.per_route else "key")
+            report_once(warning + ROUTE_IN_KEY if rule.per_route else warning, known=rule.reported)
 
     def asgi(self, app: Any) -> "RateLimitMiddleware":
         """Wraps an ASGI application in this limit: `app = limit.asgi(app)`.
@@ -274,8 +302,9 @@ class RateLimit:
         In REST framework and Django Ninja, put it below `@api_view` or the operation's decorator.
 
         A denied view responds with 429. If any other function has returned anything but a response, or is annotated to
-        return `bool`, a warning is logged, and its denials are raised as `RateLimited`. Before its first result,
-        testing its 429 for truth raises the denial too, but ignoring it or comparing it with None does not.
+        return something else, such as `bool` or `User | None`, a warning is logged, and its denials are raised as
+        `RateLimited`. Without an annotation, its first denial in a process can be returned: testing that 429 for truth
+        raises the denial too, but ignoring it or comparing it with None does not.
 
         Args:
             view: The view function, sync or async, or a `View` class.
@@ -288,17 +317,27 @@ class RateLimit:
 
         return limit_target(self, view)
 
-    def drf(self, *wrong: NoReturn) -> "RateLimitThrottle":
-        """Creates a Django REST framework throttle. List it without calling it: `throttle_classes = [limit.drf]`.
+    @property
+    def drf(self) -> "type[RateLimitThrottle]":
+        """This limit as a throttle class of Django REST framework: `throttle_classes = [limit.drf]`.
 
-        Args:
-            *wrong: Do not pass arguments. This parameter only catches the use of `limit.drf` as a decorator.
+        It can be subclassed, except in a module that settings.py imports.
         """
-        if wrong:
-            raise wrong_target("drf", wrong[0])
-        from .drf import RateLimitThrottle
+        conf = sys.modules.get("django.conf")
+        if conf is None or not conf.settings.configured:
+            # REST framework reads the settings when it is imported, and would keep those of an unfinished settings.py.
+            return cast("type[RateLimitThrottle]", self._create_throttle)
+        return self._throttle_class()
 
-        return RateLimitThrottle(self)
+    def _throttle_class(self) -> "type[RateLimitThrottle]":
+        from .drf import throttle_class_of
+
+        if self._throttle is None:
+            self._throttle = throttle_class_of(self)
+        return self._throttle
+
+    def _create_throttle(self, *wrong: NoReturn) -> "RateLimitThrottle":
+        return self._throttle_class()(*wrong)
 
     def need_plain_functions(self, where: str) -> None:
         """Raises a TypeError if this limit has an async callback or store. The framework integrations call this.
@@ -325,29 +364,28 @@ class RateLimit:
         Returns:
             A coroutine that returns the denial, or None if the request may proceed.
         """
-        rule = self._rule
-        if disabled_blocks or not self.enabled or (rule.methods and not self._applies_to(request.method)):
-            return rule.bypass(exchange)
-        if self._override_defaults:
-            # A group passes the option on to the site's limit too, which remains a default.
-            if is_default and request.is_site_wide() and self._is_waived(request):
-                return rule.bypass(exchange)
-            if exchange.has_default and not rule.dry_run:
-                report_once(NOT_REPLACED)
-        elif is_default:
-            if Marks.exist and self._is_waived(request):
-                return rule.bypass(exchange)
-            if self._waived_by is Exemption.OVERRIDABLE:
+        effect = "off" if disabled_blocks else effect_of(self, request, is_default)
+        if effect == "applies":
+            if is_default and self._is_overridable and not self._override_defaults:
                 exchange.has_default = True
-        if rule.per_route and request.route().is_static:
-            return rule.bypass(exchange)
+            return self._apply(request, exchange)
+        if effect == "replaced":
+            return stand_back(self, request, exchange)
+        if effect == "off":
+            exchange.reached.append(self)
+        return self._rule.bypass(exchange)
+
+    def _apply(self, request: Request, exchange: Exchange) -> Coroutine[Any, Any, Denial | None]:
+        exchange.reached.append(self)
+        rule = self._rule
         if rule.dry_run:
             return rule.try_out(request, exchange, (self,))
+        if self._override_defaults:
+            return override(self, request, exchange)
         return rule.decide(request, exchange, (self,))
 
-    def _is_waived(self, request: Request) -> bool:
-        """Returns whether the request's route is exempt from this limit as a default."""
-        return request.route().exemption >= self._waived_by
+    def _is_active(self) -> bool:
+        return self.enabled
 
     def _applies_to(self, method: str) -> bool:
         """Returns whether the limit is enabled for an HTTP method. Flask and Django also route one in lower case."""
@@ -359,9 +397,7 @@ class RateLimit:
         return self._applies_to(method) and self._override_defaults and not self._rule.dry_run
 
     def _mark(self, view: object) -> None:
-        """Marks a view as exempt from the default limits, if this limit overrides them."""
-        if self._override_defaults:
-            mark_override(view, self)
+        mark(view, self, self._override_defaults)
 
 
 def limit_of(

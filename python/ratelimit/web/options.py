@@ -12,6 +12,7 @@ from ._report import report_once
 from .keys import AnyKey
 
 Fields: TypeAlias = Literal["standard", "legacy", "off"]
+Skip: TypeAlias = Callable[[Any], bool | Awaitable[bool]] | Callable[[], bool | Awaitable[bool]]
 RefundIf: TypeAlias = Callable[[int], Any] | range | Sequence[int | tuple[int, int]]
 """A predicate on the response status, a range, or a list of statuses and inclusive `(first, last)` pairs."""
 
@@ -29,8 +30,8 @@ class Options(TypedDict, total=False):
     """One name per policy for the response headers, instead of `name`."""
     refund_if: RefundIf | None
     """Which responses are refunded: a function of the status, or statuses such as `range(200, 400)`."""
-    skip: Callable[[Any], bool | Awaitable[bool]] | Callable[[], bool | Awaitable[bool]] | None
-    """A function of the request that returns True to bypass the limit."""
+    skip: Skip | Sequence[Skip] | None
+    """A function of the request that returns True to bypass the limit, or a list of them, of which one is enough."""
     methods: Collection[str] | None
     """The HTTP methods that are limited, such as `["POST"]`. GET includes HEAD. Defaults to all."""
     on_denied: Callable[[Any, Decision], Any] | None
@@ -102,7 +103,7 @@ def check_types(options: Mapping[str, Any]) -> None:
         "cost": (lambda cost: isinstance(cost, int) or callable(cost), f"an integer or {function}"),
         "name": (lambda name: name is None or isinstance(name, str), "str"),
         "names": (lambda names: not isinstance(names, str) and is_list_of(str, names), "a list of str"),
-        "skip": (is_function, function),
+        "skip": (lambda given: all(map(callable, functions_of(given))), function),
         "methods": (lambda given: given is None or are_methods(given), 'a list of HTTP methods, such as ["POST"]'),
         "on_denied": (is_function, "a function of the request and the decision"),
         "on_missing_key": (lambda word: isinstance(word, str), "'allow' or 'deny'"),
@@ -119,6 +120,13 @@ def check_types(options: Mapping[str, Any]) -> None:
 
 def is_function(given: object) -> bool:
     return given is None or callable(given)
+
+
+def functions_of(given: Any) -> Sequence[Any]:
+    """Converts `skip` to a list."""
+    if given is None:
+        return ()
+    return given if isinstance(given, (list, tuple)) else (given,)
 
 
 def is_list_of(kind: type, given: object) -> bool:

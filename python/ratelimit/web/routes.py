@@ -1,10 +1,13 @@
-"""What an application-wide limit needs to know about a route: its name, and whether it is exempt."""
+"""What an application-wide limit needs to know about a route: its name, its exemption and its own limits."""
 
 import functools
 import inspect
 import sys
-from enum import IntEnum
-from typing import Any, ClassVar, NamedTuple, TypeVar
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, TypeVar
+
+if TYPE_CHECKING:
+    from .limit import RateLimit
 
 T = TypeVar("T")
 
@@ -12,8 +15,8 @@ MARK = "ratelimit_exempt"
 """The attribute that exempts a view from the default limits. `functools.wraps` copies it to outer decorators."""
 OVERRIDDEN = "ratelimit_overridden"
 """The attribute of a view that has limits which may override the defaults."""
-OVERRIDDEN_BY = "ratelimit_overridden_by_"
-"""Each of those limits has an attribute with this prefix. Stacked `method_decorator`s would overwrite a list."""
+LIMITED_BY = "ratelimit_limited_by_"
+"""Each limit of a view has an attribute with this prefix. Stacked `method_decorator`s would overwrite a list."""
 
 
 class Marks:
@@ -22,22 +25,15 @@ class Marks:
     exist: ClassVar[bool] = False
 
 
-class Exemption(IntEnum):
-    """Which default limits do not apply to a route. Of several marks, the highest counts."""
-
-    NONE = 0
-    OVERRIDABLE = 1
-    """The route has a limit with `override_defaults`."""
-    ALL = 2
-    """The route has `@exempt`."""
-
-
 class Route(NamedTuple):
     """The route of a request."""
 
     name: str
     """Identical in all processes, and independent of the values of path parameters."""
-    exemption: Exemption = Exemption.NONE
+    is_exempt: bool = False
+    """Whether it has `@exempt`, which removes all default limits."""
+    overriding: "Sequence[RateLimit]" = ()
+    """Its limits with `override_defaults`, which replace the overridable default limits."""
     is_static: bool = False
     pattern: str = ""
     """The path as the route declares it, for logs."""
@@ -81,29 +77,42 @@ def exempt(view: T) -> T:
     return view
 
 
-def mark_override(view: object, limit: object) -> None:
-    vars(view).update({OVERRIDDEN: True, f"{OVERRIDDEN_BY}{id(limit)}": limit})
+def mark(view: object, limit: "RateLimit", may_override: bool) -> None:
+    """Records on a view that it has this limit."""
+    setattr(view, f"{LIMITED_BY}{id(limit)}", limit)
+    if may_override:
+        setattr(view, OVERRIDDEN, True)
 
 
-def exemption_of(method: str, *views: Any) -> Exemption:
-    """Returns the highest exemption among objects. Subclasses do not inherit one, or they would lose their limit."""
-    found = Exemption.NONE
+def limits_on(*views: object) -> "list[RateLimit]":
+    """Returns the limits that have marked these objects, outermost first. A mark that was copied counts once."""
+    limits = {}
+    for view in views:
+        for name, limit in reversed(list(getattr(view, "__dict__", {}).items())):
+            if name.startswith(LIMITED_BY):
+                limits[name] = limit
+    return list(limits.values())
+
+
+def marked_route(name: str, method: str, views: Sequence[object], is_static: bool, pattern: str) -> Route:
+    """Returns a route with the marks on these objects. Subclasses inherit none, or they would lose their limit."""
+    overriding = []
     for view in views:
         attributes = getattr(view, "__dict__", {})
         if attributes.get(MARK) is True:
-            return Exemption.ALL
+            return Route(name, True, (), is_static, pattern)
         if OVERRIDDEN in attributes:
-            for name in tuple(attributes):
-                if name.startswith(OVERRIDDEN_BY) and attributes[name]._replaces_defaults(method):
-                    found = Exemption.OVERRIDABLE
-    return found
+            for attribute in tuple(attributes):
+                if attribute.startswith(LIMITED_BY) and attributes[attribute]._replaces_defaults(method):
+                    overriding.append(attributes[attribute])
+    return Route(name, False, overriding, is_static, pattern)
 
 
-def exemption_of_view(view: Any, view_class: Any, method: str) -> Exemption:
-    """Returns the exemption of a view, its class, or the class's handler for the HTTP method."""
+def parts_of_view(view: Any, view_class: Any, method: str) -> list[Any]:
+    """Returns what can carry a view's marks: the view, its class, and the class's handler for the HTTP method."""
     if view_class is None:
-        return exemption_of(method, view)
-    return exemption_of(method, view, view_class, handler_of(view_class, method))
+        return [view]
+    return [view, view_class, handler_of(view_class, method)]
 
 
 def handler_of(view_class: Any, method: str) -> Any:

@@ -71,7 +71,7 @@ def add_headers(exchange: Exchange, start_response: StartResponse) -> StartRespo
     exchange.has_sender = exchange.will_flush = True
 
     def start_with_headers(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
-        if exchange.may_refund:
+        if exchange.may_refund or exchange.replaced:
             run(exchange.refund(int(status[:3]), False))
         limit_headers = as_text(exchange.finalize())
         exchange.stop_flushing()

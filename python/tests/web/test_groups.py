@@ -301,3 +301,25 @@ def test_django_reads_its_setting_at_first_use(tmp_path, monkeypatch):
     program = "from ratelimit.web.django import limits; print(limits.shared('1/day', name='mail').name)"
     done = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, text=True, capture_output=True, check=False)
     assert (done.stdout, done.stderr) == ("shop.mail\n", "")
+
+
+def test_an_own_skip_warns_that_it_replaces_the_groups_unless_it_is_a_list(name, caplog):
+    def is_listed():
+        return True
+
+    limits = Limits(store="memory://", skip=is_listed)
+    with warns(caplog):
+        given = ([lambda: False, is_listed], [lambda: False], None)
+        assert [passed(app_of(limits.limit("0/day", name=name, skip=skip))) for skip in given] == [8, 0, 0]
+    with warns(caplog, "ignored_option"):
+        assert passed(app_of(limits.limit("0/day", name=name, skip=lambda: False))) == 0
+
+
+@pytest.mark.parametrize("by_plan", [False, True])
+@pytest.mark.parametrize(("own", "codes"), [({}, ["split_over_routes"]), ({"per_route": True}, [])])
+def test_a_concurrency_limit_keeps_an_inherited_per_route_and_warns(by_plan, own, codes, name, caplog):
+    limits = Limits(store="memory://", per_route=True)
+    jobs = limits.concurrency(1, name=name)
+    limit = limits.limit((lambda: jobs) if by_plan else jobs, name=name, **own)
+    with warns(caplog, *codes):
+        assert call(app_of(limit, lambda: str(jobs.in_flight(("<lambda>", "192.0.2.1"))))).body == b"1"

@@ -109,3 +109,30 @@ def test_a_refund_after_a_reset_releases_nothing(site, manual_clock):
 
     call(site(RateLimit("9/day"), [logins], handle))
     assert logins.limiter.remaining("192.0.2.1") == 2
+
+
+def test_reset_on_another_route_warns_and_shows_the_key(site, caplog):
+    logins = RateLimit("sliding 2/day", name="login", per_route=True, methods=["POST"])
+    with warns(caplog, "not_attached"):
+        call(site(RateLimit("9/day"), [], logins.reset))
+    assert "limit.limiter.reset((route, key))" in caplog.text
+
+
+@pytest.mark.parametrize("options", [{"methods": ["POST"]}, {"skip": lambda: True}, {"enabled": False}])
+def test_reset_is_silent_where_the_limit_lets_the_request_pass(site, options, caplog):
+    logins = RateLimit("sliding 2/day", name="login", **options)
+    with warns(caplog):
+        assert passed(site(RateLimit("9/day"), [logins], logins.reset)) == 8
+
+
+def test_a_key_is_reset_with_the_route_that_the_warning_describes():
+    logins = RateLimit("sliding 2/day", per_route=True)
+    web, auth, api = flask.Flask("web"), flask.Blueprint("auth", "auth"), fastapi.FastAPI()
+    auth.add_url_rule("/login/", "login", logins.flask(lambda: ""), methods=["POST"])
+    web.register_blueprint(auth)
+    api.post("/login/", dependencies=[logins.fastapi()])(lambda: "")
+    with django_site("wsgi", [path("login/", logins.django(lambda _: HttpResponse()))]) as project:
+        for app, route in ((web, "auth.login"), (api, "POST /login/"), (project, "/login/")):
+            assert passed(app, "/login/", "POST") == 2
+            logins.limiter.reset((route, "192.0.2.1"))
+            assert passed(app, "/login/", "POST") == 2

@@ -79,8 +79,14 @@ class AsgiRequest(ScopeRequest):
                 self._given = with_method(requests.HTTPConnection(self._scope))
         return self._given
 
-    def is_site_wide(self) -> bool:
+    def stays_default(self) -> bool:
         return "router" not in self._scope
+
+    def end(self, can_wait: bool) -> None:
+        # The handler may have taken the body, and a callback would then wait for it for ever.
+        self.can_wait, self.receive = can_wait, disconnected
+        if (body := getattr(self, "body", None)) is not None:
+            body.receive = disconnected
 
     def find_route(self) -> Route:
         support, middleware = starlette_support(), getattr(self, "middleware", None)
@@ -97,6 +103,10 @@ class AsgiRequest(ScopeRequest):
             lease.abandon()
             raise TypeError("a concurrency limit must see the response end: app.add_middleware(RateLimitMiddleware)")
         stack.push_async_callback(lease.arelease)
+
+
+async def disconnected() -> Message:
+    return {"type": "http.disconnect"}
 
 
 def is_routed(scope: Scope) -> bool:
@@ -221,6 +231,7 @@ class RateLimitMiddleware:
                 raise
             await exchange.flush(True)
             if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
+                await exchange.count_early_end(500, True)
                 raise
             denial = exchange.deny_raised(raised, ScopeRequest(scope))
             await self._responder(denial, scope)(scope, receive, send)
@@ -250,7 +261,7 @@ def add_headers(exchange: Exchange, send: Send) -> Send:
     async def send_with_headers(message: Message) -> None:
         kind = message["type"]
         if kind in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
-            if exchange.may_refund:
+            if exchange.may_refund or exchange.replaced:
                 await exchange.refund(message.get("status", 101), True)
             message = {**message}
             message["headers"] = exchange.merge(exchange.finalize(), message.get("headers", ()))

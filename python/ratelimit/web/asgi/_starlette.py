@@ -14,7 +14,7 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from ..._guard import RateLimited
 from ..exchange import Denial, as_text
-from ..routes import NO_ROUTE, Route, exemption_of, exemption_of_view
+from ..routes import NO_ROUTE, Route, marked_route, parts_of_view
 
 if TYPE_CHECKING:
     from fastapi import HTTPException as FrameworkException
@@ -73,31 +73,40 @@ def find_route(scope: Scope, wrapped: Any) -> Route | None:
         return None
     # Route again from the outermost router, ignoring what routing has already written to the scope.
     fresh = {**scope, "root_path": scope.get("app_root_path", scope.get("root_path", "")), "fastapi": {}}
-    return route_among(top.routes, fresh, "")
+    return route_among(top.routes, fresh, "", [])
 
 
-def route_among(routes: Iterable[Any], scope: Scope, prefix: str) -> Route:
+def route_among(routes: Iterable[Any], scope: Scope, prefix: str, mounts: list[Any]) -> Route:
+    """Finds the route below a prefix. `mounts` has the applications and middleware of the mounts on the way."""
     for route in single_routes(routes):
         match, child_scope = route.matches(scope)
         if match != Match.FULL:
             continue
-        path = prefix + str(getattr(route, "path", None) or getattr(route, "host", ""))
-        apps = list(layers(getattr(route, "app", None)))
-        method = scope.get("method", "GET")
-        exemption = exemption_of(method, *apps)
-        # A Mount does not see the routes of an application that is wrapped in a middleware.
-        if inner := next((app.routes for app in apps if isinstance(app, (Starlette, Router))), None):
-            found = route_among(inner, {**scope, **child_scope}, path)
-            return found._replace(exemption=max(exemption, found.exemption))
-        view = getattr(route, "endpoint", None)
-        exemption = max(
-            exemption,
-            exemption_of_view(view, view if isinstance(view, type) else None, method),
-            exemption_of(method, *dependencies_of(getattr(route, "dependant", None))),
-        )
-        name = " ".join([*sorted(getattr(route, "methods", None) or ()), path or "/"])
-        return Route(name, exemption, any(isinstance(app, StaticFiles) for app in apps), path)
-    return NO_ROUTE
+        path, apps = prefix + path_of(route), list(layers(getattr(route, "app", None)))
+        if inner := routes_in(apps):
+            return route_among(inner, {**scope, **child_scope}, path, mounts + apps)
+        return describe(route, path, scope.get("method", "GET"), mounts + apps)
+    return marked_route(NO_ROUTE.name, scope.get("method", "GET"), mounts, False, "") if mounts else NO_ROUTE
+
+
+def describe(route: Any, path: str, method: str, apps: list[Any]) -> Route:
+    view = getattr(route, "endpoint", None)
+    parts = parts_of_view(view, view if isinstance(view, type) else None, method)
+    marked = [*apps, *parts, *dependencies_of(getattr(route, "dependant", None))]
+    name = " ".join([*sorted(getattr(route, "methods", None) or ()), path or "/"])
+    return marked_route(name, method, marked, bool(apps) and isinstance(apps[-1], StaticFiles), path)
+
+
+def path_of(route: Any) -> str:
+    return str(getattr(route, "path", None) or getattr(route, "host", ""))
+
+
+def routes_in(apps: list[Any]) -> list[Any]:
+    """Returns the routes of a mounted application. A Mount does not see them behind a middleware."""
+    for app in apps:
+        if isinstance(app, (Starlette, Router)):
+            return app.routes
+    return []
 
 
 def single_routes(routes: Iterable[Any]) -> Iterator[Any]:

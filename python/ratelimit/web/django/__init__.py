@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import Callable
-from inspect import isawaitable, isfunction
+from inspect import isawaitable
 from typing import Any, ParamSpec, TypeVar, cast
 
 from asgiref.sync import iscoroutinefunction, markcoroutinefunction, sync_to_async
@@ -12,7 +12,6 @@ from django.http.response import ResponseHeaders
 from django.urls import Resolver404, get_resolver
 from django.utils.decorators import method_decorator
 from django.views import View
-from django.views.static import serve
 
 from ..._concurrency.lease import Lease
 from ..._guard import RateLimited
@@ -25,18 +24,17 @@ from .._targets import FOR_ONE_VIEW
 from ..exchange import NAME, Denial, Exchange, Withdrawn, as_text
 from ..group import Limits
 from ..limit import RateLimit
-from ..routes import NO_ROUTE, Exemption, Route, exemption_of
+from ..routes import NO_ROUTE, Route
 from ._leases import release_with
 from ._ninja_order import watch_order
 from ._results import Results, clear_suspicion, is_suspect, results_of, suspect, warn_of_helper
 from ._routes import (
     Role,
-    cached_parts,
     instance_of,
     operation_of,
-    parts_of,
     plain_route,
     role_of,
+    route_of,
 )
 from ._settings import check_setting_is_used, group, limit_of_settings
 
@@ -66,7 +64,7 @@ class DjangoRequest(EnvironRequest):
                 return separate
         return joined
 
-    def is_site_wide(self) -> bool:
+    def stays_default(self) -> bool:
         return type(self) is DjangoRequest
 
     def release_at_end(self, lease: Lease) -> None:
@@ -82,21 +80,9 @@ class DjangoRequest(EnvironRequest):
             match = None
         if not match:
             return NO_ROUTE
-        view = match.func
-        view_class, marked = (cached_parts if isfunction(view) else parts_of)(view, self.method)
-        throttles = getattr(view, "initkwargs", {}).get("throttle_classes", getattr(view_class, "throttle_classes", ()))
-        limits = (
-            [getattr(throttle, "__self__", None) or getattr(throttle, "_limit", None) for throttle in throttles]
-            if isinstance(throttles, (list, tuple))
-            else []
-        )
-        is_replaced = any(isinstance(limit, RateLimit) and limit._replaces_defaults(self.method) for limit in limits)
-        is_static = view is serve or getattr(view, "__module__", "") == "django.contrib.staticfiles.views"
         # i18n_patterns prefixes the route with the language, which would give each language its own counter.
         name = plain_route(match).removeprefix(f"{getattr(request, 'LANGUAGE_CODE', '')}/")
-        of_throttles = Exemption.OVERRIDABLE if is_replaced else Exemption.NONE
-        exemption = max(of_throttles, exemption_of(self.method, *marked))
-        return Route(f"/{name}", exemption, is_static, f"/{name}")
+        return route_of(match.func, self.method, f"/{name}")
 
 
 class DecoratedRequest(DjangoRequest):
@@ -128,7 +114,7 @@ class DecoratedRequest(DjangoRequest):
         if not self.results.has_returned_data:
             self.results.has_returned_data = True
             if self.recognize() is not Role.OPERATION:
-                warn_of_helper(self.results.name)
+                warn_of_helper(self.results)
             elif not has_middleware:
                 report_once(NINJA_WITHOUT_MIDDLEWARE)
 
@@ -148,7 +134,7 @@ class DecoratedRequest(DjangoRequest):
             )
             return DeniedView(denial)
         if self.results.are_responses is False:
-            warn_of_helper(self.results.name)
+            warn_of_helper(self.results)
         return AnsweredRequest(denial)
 
 
@@ -298,7 +284,7 @@ async def handle_request(
                 response, exchange.denial = response_of(raised.denial), raised.denial
             except Exception:
                 if decorated and decorated.results.are_responses is None and not decorated.returns_responses():
-                    decorated.results.has_raised = True
+                    decorated.results.may_be_check = True
                 raise
             finally:
                 if not is_default:
@@ -329,7 +315,7 @@ async def handle_request(
             if is_default and hasattr(response, "render"):
                 response = await sync_to_async(response.render)() if can_wait else response.render()
         if is_outermost:
-            if exchange.may_refund:
+            if exchange.may_refund or exchange.replaced:
                 await exchange.refund(response.status_code, can_wait)
             for name, value in exchange.merge(as_text(exchange.finalize()), response.items()):
                 response[name] = value

@@ -1,27 +1,36 @@
 """Tells Django views from other decorated functions, whose callers would take a 429 response for a truthy result."""
 
 import functools
-from inspect import isfunction
+from inspect import isfunction, unwrap
 from typing import Any, NoReturn
 from weakref import WeakKeyDictionary
 
 from .._report import report_once
+from ._annotations import promise_of
 from ._routes import Role, layers
 
 
 class Results:
     """What a function with `@limit.django` is known to return."""
 
-    __slots__ = ("are_responses", "has_raised", "has_returned_data", "name")
+    __slots__ = ("are_responses", "has_returned_data", "is_annotated", "may_be_check", "name")
 
     def __init__(self, function: Any) -> None:
         self.name = f"{function.__module__}.{getattr(function, '__qualname__', type(function).__name__)}"
         self.are_responses: bool | None = None
         """None while that is unknown, and False for good after a result that was not a response."""
-        self.has_raised = self.has_returned_data = False
+        self.has_returned_data = False
+        annotations = getattr(function, "__annotations__", {})
+        promise = "unknown"
+        # `method_decorator` decorates `dispatch` anew for each request.
+        if "return" in annotations and getattr(function, "__name__", "") != "dispatch":
+            promise = promise_of(annotations["return"], getattr(unwrap(function), "__globals__", {}))
+        self.is_annotated = promise != "unknown"
+        """Whether its annotation rules out a response."""
+        self.may_be_check = self.is_annotated
+        """Whether it has raised an exception before any result, or `is_annotated`."""
         # The annotations of a wrapper are those of the wrapped function, whose result it may convert.
-        annotations = {} if hasattr(function, "__wrapped__") else getattr(function, "__annotations__", {})
-        if annotations.get("return") in (bool, "bool"):
+        if promise == "check" and not hasattr(function, "__wrapped__"):
             self.are_responses = False
 
     def record(self, is_response: bool) -> bool:
@@ -34,15 +43,22 @@ class Results:
         if self.are_responses is None:
             # A check that raises for a wrong password may never have returned, and its caller ignores the result.
             # Without a resolved URL, the caller is a test of a view.
-            return role is Role.OPERATION or (self.has_raised and getattr(request, "resolver_match", None) is not None)
+            is_routed = getattr(request, "resolver_match", None) is not None
+            return role is Role.OPERATION or (self.may_be_check and is_routed)
         return not self.are_responses
 
 
-def warn_of_helper(name: str) -> None:
-    report_once(
-        f"wrong_result: {name} has @limit.django but is not a view, so its denials are raised as RateLimited. Put the "
-        "limit on the view, or use limiter.guard(key) in the function"
+def warn_of_helper(results: Results) -> None:
+    warning = (
+        f"wrong_result: {results.name} has @limit.django but is not a view, so its denials are raised as RateLimited. "
+        "Put the limit on the view, or use limiter.guard(key) in the function"
     )
+    if not results.is_annotated:
+        warning += (
+            ". Without a return annotation such as `User | None`, its first denial after a restart is returned as a "
+            "response, which passes a test like `is not None`: a wrong password would be accepted"
+        )
+    report_once(warning)
 
 
 of_methods: "WeakKeyDictionary[Any, Results]" = WeakKeyDictionary()
@@ -65,8 +81,8 @@ class Suspect:
     """
 
     def __bool__(self) -> NoReturn:
-        name, raised = vars(self)["_suspicion"]
-        warn_of_helper(name)
+        results, raised = vars(self)["_suspicion"]
+        warn_of_helper(results)
         raise raised
 
 
@@ -78,7 +94,7 @@ def suspect_class(base: Any) -> Any:
 def suspect(response: Any, results: Results, raised: Exception) -> None:
     """Makes a truth test of the response raise."""
     response.__class__ = suspect_class(response.__class__)
-    response._suspicion = results.name, raised
+    response._suspicion = results, raised
 
 
 def is_suspect(response: Any) -> bool:

@@ -8,8 +8,10 @@ from inspect import isfunction, unwrap
 from typing import Any
 
 from django.views import View
+from django.views.static import serve
 
-from ..routes import handler_of, undecorated
+from ..limit import RateLimit
+from ..routes import Route, handler_of, marked_route, undecorated
 
 FORMAT_SUFFIX = re.compile(r"\\\.\(\?P<\w+>.+\)/\?\$|<drf_format_suffix[^>]*>")
 """What REST framework's `format_suffix_patterns` appends to a regular expression or to a path."""
@@ -62,6 +64,28 @@ def parts_of(view: Any, method: str) -> tuple[Any, tuple[Any, ...]]:
 
 
 cached_parts = functools.lru_cache(maxsize=4096)(parts_of)
+
+
+def route_of(view: Any, method: str, name: str) -> Route:
+    view_class, marked = (cached_parts if isfunction(view) else parts_of)(view, method)
+    is_static = view is serve or getattr(view, "__module__", "") == "django.contrib.staticfiles.views"
+    route = marked_route(name, method, marked, is_static, name)
+    if throttles := throttles_of(view, view_class):
+        overriding = [limit for limit in limits_among(throttles) if limit._replaces_defaults(method)]
+        return Route(name, route.is_exempt, [*route.overriding, *overriding], is_static, name)
+    return route
+
+
+def throttles_of(view: Any, view_class: Any) -> Any:
+    """Returns the `throttle_classes` of a view in REST framework."""
+    return getattr(view, "initkwargs", {}).get("throttle_classes", getattr(view_class, "throttle_classes", ()))
+
+
+def limits_among(throttles: Any) -> list[RateLimit]:
+    if not isinstance(throttles, (list, tuple)):
+        return []
+    owners = [getattr(throttle, "_limit", None) or getattr(throttle, "__self__", None) for throttle in throttles]
+    return [owner for owner in owners if isinstance(owner, RateLimit)]
 
 
 def plain_route(match: Any) -> str:

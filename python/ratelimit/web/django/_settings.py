@@ -2,18 +2,23 @@
 
 import functools
 import os
+import re
 from collections.abc import Collection, Mapping
 from typing import Any, cast
 
 from django.conf import ENVIRONMENT_VARIABLE, settings
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import setting_changed
+from django.utils.module_loading import import_string
 
 from .._report import report_once
 from ..group import Limits
 from ..limit import RateLimit, limit_of
 
 DEFAULTS = "RATELIMIT_DEFAULTS"
+IMPORTABLE = ("limit", "key", "cost", "skip", "refund_if", "on_denied", "store", "clock")
+"""The options that can be a dotted path, because settings.py cannot import a module that imports models."""
+DOTTED_PATH = re.compile(r"[^\W\d]\w*(\.[^\W\d]\w*)+")
 UNUSED_SETTING = (
     'missing_middleware: the setting RATELIMIT has no effect. Add "ratelimit.web.django.RateLimitMiddleware" to '
     "MIDDLEWARE"
@@ -31,6 +36,7 @@ class DjangoLimits(Limits):
         if not isinstance(given, Mapping):
             raise ImproperlyConfigured(f'{DEFAULTS} is {type(given).__name__}, must be a dict such as {{"store": URL}}')
         try:
+            given = with_imports(given)
             with self._lock:
                 others = {name: layer for name, layer in self._layers.items() if name != "settings"}
                 newer = {name: others.pop(name) for name in below}
@@ -74,12 +80,30 @@ def limit_of_settings() -> RateLimit | None:
     if hasattr(settings, "RATELIMIT") and not given:
         report_once(f"missing_limit: RATELIMIT is {given!r}, so the site has no limit. Give one, or remove the setting")
     try:
+        options = with_imports(options)
         limit = options.pop("limit", None)
         if hasattr(settings, DEFAULTS) and not isinstance(limit, RateLimit | None):
             return group.limit(limit, **cast(Any, {"name": "default", "override_defaults": False, **options}))
         return limit_of(limit, cast(Any, options))
     except (TypeError, ValueError) as error:
         raise ImproperlyConfigured(f"RATELIMIT: {error}") from error
+
+
+def with_imports(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the options with an object in place of each dotted path."""
+    return {name: imported(name, value) if name in IMPORTABLE else value for name, value in options.items()}
+
+
+def imported(name: str, value: Any) -> Any:
+    if name in ("key", "skip") and isinstance(value, (list, tuple)):
+        return [imported(name, item) for item in value]
+    if not (isinstance(value, str) and DOTTED_PATH.fullmatch(value)):
+        return value
+    try:
+        return import_string(value)
+    except ImportError as error:
+        rule = "a URL or a dotted path" if name == "store" else "a dotted path"
+        raise ValueError(f"{name} is {value!r}, must be {rule} that can be imported: {error}") from error
 
 
 @functools.cache

@@ -26,7 +26,8 @@ from .._request import EnvironRequest
 from .._targets import FOR_ONE_VIEW
 from ..exchange import NAME, NAMES, Denial, Exchange, Withdrawn, as_text
 from ..limit import RateLimit
-from ..routes import NO_ROUTE, Route, exemption_of, exemption_of_view, handler_of, undecorated
+from ..routes import Route, handler_of, undecorated
+from ._routes import add_command, describe_hook, marks_of, route_of
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -53,19 +54,10 @@ class FlaskRequest(EnvironRequest):
     """The application or blueprint that the limit is attached to. Only blueprints nested in it can be exempt."""
 
     def find_route(self) -> Route:
-        endpoint = request.endpoint
-        if endpoint is None:
-            return NO_ROUTE
-        view = current_app.view_functions.get(endpoint)
-        exemption = exemption_of_view(view, getattr(view, "view_class", None), self.method)
-        # The innermost blueprint is the first.
-        for name in request.blueprints if "." in endpoint else ():
-            blueprint = current_app.blueprints.get(name)
-            if blueprint is self.group:
-                break
-            exemption = max(exemption, exemption_of(self.method, blueprint, marks_of(current_app).get(blueprint)))
-        is_static = endpoint.rpartition(".")[2] == "static" and "filename" in (request.view_args or ())
-        return Route(endpoint, exemption, is_static, str(request.url_rule))
+        return route_of(cast(Any, current_app)._get_current_object(), request.url_rule, self.method, self.group)
+
+    def stays_default(self) -> bool:
+        return True
 
     def is_on_way_in(self) -> bool:
         if self.function is None:
@@ -146,24 +138,22 @@ def limit_app(limit: RateLimit, app: Flask | Blueprint, blueprint: Blueprint | N
 
     if blueprint is None:
         app.before_request(check_group)
+        describe_hook(check_group, app, lambda _: [limit])
         if isinstance(app, Blueprint):
             limit._mark(app)
     elif isinstance(app, Flask) and isinstance(blueprint, Blueprint):
-        add_blueprint_hook(app, blueprint, check_group)
+        describe_hook(add_blueprint_hook(app, blueprint, check_group), blueprint, lambda _: [limit])
         limit._mark(marks_of(app).setdefault(blueprint, SimpleNamespace()))
     else:
         raise TypeError(f"blueprint is {blueprint!r} in {app!r}, must be a Blueprint in a Flask application")
-    handle_denials(app)
+    install(app)
 
 
-def marks_of(app: Flask) -> dict[object, object]:
-    """Returns what is marked in place of each blueprint, which other applications may use without the limit."""
-    marks: dict[object, object] = app.extensions.setdefault("ratelimit.marks", {})
-    return marks
+def add_blueprint_hook(app: Flask, blueprint: Blueprint, hook: Callable[[], Any]) -> Callable[[], None]:
+    """Adds a blueprint's hook at an application's first request, when all blueprints are registered.
 
-
-def add_blueprint_hook(app: Flask, blueprint: Blueprint, hook: Callable[[], Any]) -> None:
-    """Adds a `before_request` hook for one application. Only at its first request are all blueprints registered."""
+    Returns the application's hook that does so.
+    """
     lock, is_added = Lock(), False
 
     @app.before_request
@@ -178,16 +168,20 @@ def add_blueprint_hook(app: Flask, blueprint: Blueprint, hook: Callable[[], Any]
                 if not names:
                     report_once(f"not_attached: the blueprint {blueprint.name} has a limit, but is not registered")
 
+    return add_once
 
-def handle_denials(app: Flask | Blueprint) -> None:
-    """Turns the denials that views raise into 429 responses."""
+
+def install(app: Flask | Blueprint) -> None:
+    """Turns the denials that views raise into 429 responses, and adds `flask limits`."""
     for raised in (RateLimited, RateLimitException):
         if raised not in app.error_handler_spec[None][None]:
             app.register_error_handler(raised, rate_limited)
     if isinstance(app, Blueprint):
         app.record_once(lambda state: catch_denials(state.app))
+        app.record_once(lambda state: add_command(state.app))
     else:
         catch_denials(app)
+        add_command(app)
 
 
 def catch_denials(app: Any) -> None:
@@ -292,9 +286,11 @@ def layers(view: Any) -> Iterator[Any]:
 def check(limit: RateLimit, group: Flask | Blueprint) -> Response | None:
     """Checks the current request against the limit of an application or blueprint. Returns the denial, if any."""
     exchange, flask_request = current(group)
-    if limit._override_defaults and limit._is_waived(flask_request):
-        return None
+    earlier = len(exchange.attached)
     denial = run(limit.decide(flask_request, exchange, True))
+    # The view's limit takes the place of this one, and so also its name in the headers.
+    if limit._override_defaults and limit not in exchange.reached:
+        del exchange.attached[earlier:]
     return None if denial is None else response_of(denial)
 
 
@@ -330,7 +326,7 @@ def current(group: Flask | Blueprint | None = None, function: Any = None) -> tup
 def add_headers(exchange: Exchange, response: Response) -> Response:
     if exchange.withdrawn:
         exchange.recognize(response)
-    if exchange.may_refund:
+    if exchange.may_refund or exchange.replaced:
         run(exchange.refund(response.status_code, False))
     limit_headers = as_text(exchange.finalize())
     exchange.stop_flushing()

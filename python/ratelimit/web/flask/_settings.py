@@ -10,8 +10,9 @@ from .._report import report_once
 from ..group import Limits
 from ..limit import RateLimit
 from ..options import Options
-from ..routes import NO_ROUTE
-from . import check, current, handle_denials
+from ..routes import NO_ROUTE, Route
+from . import check, current, install
+from ._routes import describe_hook
 
 OPTIONS = {"RATELIMIT_STORAGE_URI": "store", "RATELIMIT_ENABLED": "enabled", "RATELIMIT_KEY_PREFIX": "prefix"}
 LIMITS: dict[str, Options] = {
@@ -42,20 +43,21 @@ def init_app(group: Limits, app: Flask) -> None:
     with naming(" or ".join(given) or "Limits"):
         group._set("settings", {OPTIONS[name]: settings[name] for name in given})
     attach(group, app, limits)
-    handle_denials(app)
+    install(app)
 
 
 def attach(group: Limits, app: Flask, limits: list[RateLimit]) -> None:
     """Attaches the limits of the settings, in place of those that an earlier `init_app` has attached."""
     attached: dict[Limits, list[RateLimit]] = app.extensions.setdefault("ratelimit.limits", {})
 
-    def check_limits() -> Response | None:
+    def limits_for(route: Route) -> list[RateLimit]:
         # As in Flask-Limiter, static files and paths without a route are free.
-        route = current(app)[1].route()
-        if route is NO_ROUTE or route.is_static:
-            return None
-        return next(filter(None, (check(limit, app) for limit in attached[group])), None)
+        return [] if route is NO_ROUTE or route.is_static else attached[group]
 
+    def check_limits() -> Response | None:
+        return next(filter(None, (check(limit, app) for limit in limits_for(current(app)[1].route()))), None)
+
+    describe_hook(check_limits, app, limits_for)
     if limits and group not in attached:
         app.before_request(check_limits)
     if limits or group in attached:

@@ -12,7 +12,7 @@ from django.utils import translation
 from django.utils.decorators import method_decorator
 from django.views import View
 from django.views.static import serve
-from fastapi import APIRouter, FastAPI, Response
+from fastapi import APIRouter, Depends, FastAPI, Response
 from flask import Blueprint, Flask
 from flask.views import MethodView
 from interfaces import call, django_site, passed, warns
@@ -145,6 +145,24 @@ def test_a_dependency_of_a_mounted_application_counts_each_route_apart() -> None
     inner.get("/free")(exempt(lambda: ""))
     app.mount("/{tenant}", inner)
     assert [passed(app, url) for url in ("/a/one", "/b/one", "/a/two", "/a/free")] == [2, 0, 2, ALL]
+
+
+@pytest.mark.parametrize("place", ["application", "router", "inclusion"])
+def test_only_the_dependency_of_a_router_is_a_default(place: str) -> None:
+    def at(level: str) -> list[Any]:
+        return [hourly(2, per_route=True).fastapi()] if level == place else []
+
+    own, replacing = hourly(3, per_route=True), hourly(5, override_defaults=True)
+    app, router, reused = FastAPI(dependencies=at("application")), APIRouter(dependencies=at("router")), own.fastapi()
+    router.get("/plain")(lambda: "")
+    router.get("/free")(exempt(lambda: ""))
+    router.get("/exempt", dependencies=[reused])(exempt(lambda: ""))
+    router.get("/both", dependencies=[replacing.fastapi(), reused])(lambda: "")
+    router.get("/wrapped", dependencies=[Depends(own.fastapi)])(exempt(lambda: ""))
+    router.get("/parameter")(exempt(lambda _=reused: ""))
+    app.include_router(router, dependencies=at("inclusion"))
+    urls = ("/plain", "/free", "/exempt", "/both", "/wrapped", "/parameter")
+    assert [passed(app, url) for url in urls] == [2, ALL, 3, 3, 3, 3]
 
 
 def test_blueprints_and_classes_of_flask() -> None:

@@ -1,0 +1,96 @@
+"""Decides which limits a route gets, and replaces a default limit with the route's own."""
+
+from collections.abc import Coroutine
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+
+from .._concurrency import Concurrency
+from ._report import report_once
+from ._request import Request
+from .exchange import Denial, Exchange
+from .routes import Marks
+
+if TYPE_CHECKING:
+    from .limit import RateLimit
+
+Effect: TypeAlias = Literal["applies", "off", "exempt", "replaced"]
+"""`off` is for a disabled limit and other HTTP methods. `exempt` is for `@exempt` and static files with `per_route`."""
+
+NOT_REPLACED = (
+    "ignored_option: override_defaults has no effect, because the default limit cannot see this limit. Attach it "
+    "directly to the view, or write @exempt there"
+)
+
+
+def effect_of(limit: "RateLimit", request: Request, is_default: bool) -> Effect:
+    """Returns what a limit does on the request's route. Both requests and the list of routes use this."""
+    rule = limit._rule
+    if not limit.enabled or (rule.methods and not limit._applies_to(request.method)):
+        return "off"
+    if rule.per_route and request.route().is_static:
+        return "exempt"
+    if is_default and Marks.exist and (not limit._override_defaults or request.stays_default()):
+        route = request.route()
+        if route.is_exempt:
+            return "exempt"
+        if route.overriding and limit._is_overridable:
+            return "replaced"
+    return "applies"
+
+
+async def stand_back(default: "RateLimit", request: Request, exchange: Exchange) -> Denial | None:
+    """Leaves a request to the limits of its route. Until it reaches one, the default stays in `exchange.replaced`."""
+    route, rule = request.route(), default._rule
+    if exchange.declined and are_all_declined(request, exchange):
+        return await default._apply(request, exchange)
+    if not (exchange.is_preview or (exchange.reached and is_any_reached(request, exchange))):
+        early_ends = default._early_ends
+        if early_ends.may_deny(route.name) and (denial := await early_ends.deny(rule, request, exchange)):
+            return denial
+        exchange.replaced += ((default, request),)
+    rule.reserve_names(exchange)
+    return None
+
+
+def override(limit: "RateLimit", request: Request, exchange: Exchange) -> Coroutine[Any, Any, Denial | None]:
+    """Checks a request against an enforced limit with `override_defaults`."""
+    rule = limit._rule
+    if exchange.has_default:
+        report_once(NOT_REPLACED)
+    if rule.has_plans and "override_defaults" in rule.of_group:
+        return override_by_plan(limit, request, exchange)
+    take_over(limit, exchange)
+    return rule.decide(request, exchange, (limit,))
+
+
+async def override_by_plan(limit: "RateLimit", request: Request, exchange: Exchange) -> Denial | None:
+    """Applies the defaults after all if the plan is a concurrency limit, which does not inherit the option."""
+    exchange.selected = None
+    denial = await limit._rule.decide(request, exchange, (limit,))
+    if not isinstance(exchange.selected, Concurrency):
+        take_over(limit, exchange)
+        return denial
+    exchange.declined += (limit,)
+    # Innermost first, because a blueprint's limit replaces the application's in turn.
+    for replaced in reversed(exchange.replaced):
+        default, of_default = replaced
+        if denial is None and replaced in exchange.replaced and are_all_declined(of_default, exchange):
+            exchange.replaced = tuple(other for other in exchange.replaced if other is not replaced)
+            default._rule.release_names(exchange)
+            denial = await default._apply(request, exchange)
+    return denial
+
+
+def take_over(limit: "RateLimit", exchange: Exchange) -> None:
+    """Dismisses the defaults that have stood back for this limit."""
+    replaced, exchange.replaced = exchange.replaced, ()
+    for default, request in replaced:
+        if limit not in request.route().overriding:
+            exchange.replaced += ((default, request),)
+
+
+def is_any_reached(request: Request, exchange: Exchange) -> bool:
+    return any(limit in exchange.reached and limit not in exchange.declined for limit in request.route().overriding)
+
+
+def are_all_declined(request: Request, exchange: Exchange) -> bool:
+    return all(limit in exchange.declined for limit in request.route().overriding)

@@ -1,0 +1,43 @@
+"""Reads from a function's return annotation whether it can return a response."""
+
+import re
+from types import SimpleNamespace, UnionType
+from typing import Any, Literal, TypeAlias, Union, get_args, get_origin, get_type_hints
+
+from django.http import HttpResponseBase
+
+Promise: TypeAlias = Literal["check", "data", "unknown"]
+"""`check` is `bool` or an optional type such as `User | None`, and `data` any other type that is no response."""
+
+MAY_BE_RESPONSE = re.compile(r"Response|Redirect|\b(Any|object)\b")
+
+
+def promise_of(annotation: object, names: dict[str, Any]) -> Promise:
+    """Classifies an annotation, which may be a string. `names` has the globals of its function."""
+    try:
+        hint = get_type_hints(SimpleNamespace(__annotations__={"return": annotation}), names)["return"]
+    except Exception:
+        # The type is defined later, or imported only for type checkers.
+        text = str(annotation)
+        if MAY_BE_RESPONSE.search(text):
+            return "unknown"
+        return "check" if re.search(r"\b(None|NoneType|Optional)\b", text) else "data"
+    if may_be_response(hint):
+        return "unknown"
+    is_optional = get_origin(hint) in (Union, UnionType) and type(None) in get_args(hint)
+    return "check" if hint is bool or is_optional else "data"
+
+
+def may_be_response(hint: Any) -> bool:
+    # An alias from a `type` statement, or a `NewType`.
+    if inner := getattr(hint, "__value__", None) or getattr(hint, "__supertype__", None):
+        return may_be_response(inner)
+    origin = get_origin(hint)
+    if origin is Literal:
+        return False
+    if origin in (Union, UnionType):
+        return any(map(may_be_response, get_args(hint)))
+    kind = origin or hint
+    if kind in (Any, object) or not isinstance(kind, type):
+        return True
+    return issubclass(kind, HttpResponseBase) or hasattr(kind, "__await__")

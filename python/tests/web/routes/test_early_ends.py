@@ -1,0 +1,186 @@
+"""A request that ends before the limit which replaces a default still counts under the default's policy."""
+
+import uuid
+from collections import Counter
+from contextlib import ExitStack
+
+import fastapi
+import flask
+import pytest
+from conftest import free_port
+from django.http import HttpResponse
+from django.urls import path
+from interfaces import call, django_site, passed, warns
+from rest_framework.views import APIView
+
+from ratelimit import Concurrency
+from ratelimit.web import Limits, RateLimit, RateLimitMiddleware, exempt
+
+TOKEN = [("x-token", b"right")]
+PREFLIGHT = [("origin", b"https://app.example"), ("access-control-request-method", b"GET")]
+
+
+def flask_app(default, own, in_blueprint=True):
+    app, api = flask.Flask("app"), flask.Blueprint("api", "api")
+    api.before_request(lambda: None if "x-token" in flask.request.headers else ("", 403))
+    for name in ("a", "b", "free"):
+        view = (lambda: "") if in_blueprint else own.flask(lambda: "")
+        api.add_url_rule(f"/{name}", name, exempt(view) if name == "free" else view)
+    default.init_app(app)
+    if in_blueprint:
+        own.init_app(app, blueprint=api)
+    app.register_blueprint(api)
+    return app
+
+
+def fastapi_app(default, own):
+    async def authenticate(request: fastapi.Request):
+        await request.body()
+        if "x-token" not in request.headers:
+            raise KeyError if "x-fail" in request.headers else fastapi.HTTPException(403)
+
+    app = fastapi.FastAPI(dependencies=[fastapi.Depends(authenticate)])
+    app.add_middleware(RateLimitMiddleware, limit=default)
+    for name, view in {"a": lambda: "", "b": lambda: "", "free": exempt(lambda: "")}.items():
+        app.add_api_route(f"/{name}", view, methods=["GET", "OPTIONS"], dependencies=[own.fastapi()])
+    return app
+
+
+def django_urls(own):
+    class Items(APIView):
+        throttle_classes = (own.drf,)
+        authentication_classes = ()
+
+        def check_permissions(self, request):
+            if "x-token" not in request.headers:
+                self.permission_denied(request)
+
+        def get(self, request):
+            return HttpResponse()
+
+    return [path("a", Items.as_view()), path("b", Items.as_view()), path("free", exempt(Items.as_view()))]
+
+
+@pytest.fixture(params=["blueprint", "flask", "fastapi", "wsgi", "asgi"])
+def make(request):
+    """Builds an application whose routes /a, /b and the exempt /free authenticate before their own limit."""
+    with ExitStack() as sites:
+
+        def build(default, own=None):
+            own = own or RateLimit("sliding 6/hour", name="own", override_defaults=True)
+            if request.param in ("wsgi", "asgi"):
+                return sites.enter_context(django_site(request.param, django_urls(own), RATELIMIT=default))
+            if request.param == "fastapi":
+                return fastapi_app(default, own)
+            return flask_app(default, own, request.param == "blueprint")
+
+        yield build
+
+
+def guesses(app, url="/a", method="GET", **given):
+    statuses = [call(app, url, method, **given).status for _ in range(8)]
+    checked = statuses.count(403)
+    assert statuses == [403] * checked + [429] * (8 - checked)
+    return checked
+
+
+@pytest.mark.parametrize("per_route", [False, True])
+def test_the_key_is_denied_on_that_route_until_permits_return(make, per_route, manual_clock, caplog):
+    default = RateLimit("sliding 3/hour", per_route=per_route, clock=manual_clock, on_denied=lambda *_: "wait")
+    app = make(default)
+    with warns(caplog):
+        assert [guesses(app), guesses(app, peer="192.0.2.2"), guesses(app, "/free")] == [3, 3, 8]
+        denied = call(app, "/a", lines=TOKEN)
+        assert (denied.status, denied.body, dict(denied.headers)["retry-after"]) == (429, b"wait", "3600")
+        assert passed(app, "/b", lines=TOKEN) == 6
+        assert default.limiter.remaining("192.0.2.1") == 3
+        manual_clock.advance(3_600_000)
+        assert guesses(app) == 3
+        default.limiter.clear()
+        assert guesses(app) == 3
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [({"skip": lambda: True}, 8), ({"refund_if": [403]}, 8), ({"dry_run": True}, 8), ({"cost": lambda: 2}, 2)],
+)
+def test_the_options_of_the_default_apply(make, options, expected):
+    assert guesses(make(RateLimit(lambda: "sliding 5/hour", **options))) == expected
+
+
+def test_preflights_and_what_the_own_limit_skips_stay_free(make):
+    def skip(request):
+        return request.headers["x-internal"] == "yes"
+
+    app = make(RateLimit("sliding 3/hour"), RateLimit("9/day", name="own", override_defaults=True, skip=skip))
+    for expected in (3, 0):
+        assert guesses(app, method="OPTIONS", lines=PREFLIGHT) == guesses(app, lines=[("x-internal", b"yes")]) == 8
+        assert guesses(app) == expected
+
+
+def test_a_request_that_reaches_its_limit_never_calls_the_store_of_the_default(make):
+    counts = Counter()
+
+    def increment(key, *_):
+        counts[key] += 1
+        return counts[key]
+
+    app = make(RateLimit("3/365d", name="site", store=increment))
+    assert guesses(app, peer="192.0.2.2") == 3
+    before = counts.total()
+    assert (passed(app, "/a", lines=TOKEN), counts.total()) == (6, before)
+
+
+def test_processes_share_the_counter(make, redis):
+    name = uuid.uuid4().hex
+    assert [guesses(make(RateLimit("sliding 3/hour", name=name, store=redis.url))) for _ in range(2)] == [3, 1]
+
+
+@pytest.mark.parametrize(("mode", "expected"), [("allow", 8), ("local", 3), ("deny", 1)])
+def test_a_store_failure_follows_on_store_error(make, mode, expected, monkeypatch):
+    monkeypatch.setattr("ratelimit.web._early_ends.monotonic", lambda: 1)
+    store = f"redis://127.0.0.1:{free_port()}"
+    assert guesses(make(RateLimit("sliding 3/hour", name="site", store=store, on_store_error=mode))) == expected
+
+
+def test_the_denial_of_another_limit_costs_nothing():
+    other = RateLimit("0/day", name="other", overridable=False, override_defaults=True)
+    app = flask_app(RateLimit("sliding 3/hour"), RateLimit("9/day", name="own", override_defaults=True))
+    other.init_app(app)
+    assert guesses(app) == 0
+    other.enabled = False
+    assert guesses(app) == 3
+
+
+def test_an_exception_counts():
+    app = fastapi_app(RateLimit("sliding 3/hour"), RateLimit("9/day", name="own", override_defaults=True))
+    with pytest.raises(KeyError):
+        call(app, "/a", lines=[("x-fail", b"yes")])
+    assert guesses(app) == 2
+
+
+def test_a_key_that_needs_the_consumed_body_warns_and_does_not_wait(caplog):
+    default = RateLimit("sliding 3/hour", key=lambda request: request.body())
+    with warns(caplog, "not_counted"):
+        assert guesses(fastapi_app(default, RateLimit("9/day", name="own", override_defaults=True))) == 8
+    assert "ClientDisconnect" in caplog.text
+
+
+@pytest.mark.parametrize("kind", ["itself", "plan", "limit of a plan", "own option"])
+def test_a_concurrency_limit_replaces_defaults_only_by_its_own_option(make, kind, caplog):
+    limits, jobs = Limits(store="memory://", override_defaults=True), Concurrency(9, name="jobs", store="memory://")
+    jobs.clear()
+    inner = limits.limit(jobs, name="inner")
+    given = {"itself": jobs, "limit of a plan": lambda: inner}.get(kind, lambda: jobs)
+    own = limits.limit(given, name="jobs", **({"override_defaults": True} if kind == "own option" else {}))
+    with warns(caplog):
+        assert passed(make(RateLimit("sliding 3/hour"), own), "/a", lines=TOKEN) == (8 if kind == "own option" else 3)
+
+
+def test_a_concurrency_plan_restores_only_the_innermost_default():
+    limits = Limits(store="memory://", override_defaults=True, prefix=uuid.uuid4().hex)
+    own = limits.limit(lambda: limits.concurrency(1, name="jobs"), name="jobs")
+    app = flask_app(RateLimit("sliding 3/hour"), own, in_blueprint=False)
+    limits.limit("sliding 5/hour", name="api").init_app(app, blueprint=app.blueprints["api"])
+    assert passed(app, "/a", lines=TOKEN) == 5
+    assert limits.concurrency(1, name="jobs").in_flight("192.0.2.1") == 0
