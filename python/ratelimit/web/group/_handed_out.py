@@ -4,9 +4,9 @@ import gc
 from typing import Any, TypeVar
 from weakref import WeakKeyDictionary
 
-from .._concurrency import Concurrency
-from .._shared import SharedLimiter
-from ._report import report_once
+from ..._concurrency import Concurrency
+from ..._shared import SharedLimiter
+from .._report import report_once
 
 L = TypeVar("L", SharedLimiter, Concurrency)
 

@@ -6,21 +6,21 @@ from threading import RLock
 from typing import TYPE_CHECKING, Any, cast
 from weakref import WeakSet
 
-from .._concurrency import Concurrency
-from .._in_use import Owner
-from .._limiter import Limiter
-from .._ratelimit import Policy
-from .._shared import SharedLimiter, shared
-from ._early_ends import EarlyEnds
+from ..._concurrency import Concurrency
+from ..._in_use import Owner
+from ..._limiter import Limiter
+from ..._ratelimit import Policy
+from ..._shared import SharedLimiter, shared
+from .._early_ends import EarlyEnds
+from .._limiters import LIMITER_OPTIONS, RATE_OPTIONS, IdleLimiters, Limiters, Policies, in_use
+from .._report import report_once
+from .._request import Request
+from .._rule import Rule, rule_of
+from ..exchange import Denial, Exchange
+from ..limit import Plans, RateLimit
+from ..options import Options, check_options
+from ..routes import mark
 from ._handed_out import HandedOut
-from ._limiters import LIMITER_OPTIONS, RATE_OPTIONS, IdleLimiters, Limiters, Policies, in_use
-from ._report import report_once
-from ._request import Request
-from ._rule import Rule, rule_of
-from .exchange import Denial, Exchange
-from .limit import Plans, RateLimit
-from .options import Options, check_options
-from .routes import mark
 
 if TYPE_CHECKING:
     from flask import Flask
@@ -168,7 +168,7 @@ class Limits:
             ValueError: A setting is invalid.
             TypeError: A setting has the wrong type, or `app` is not a Flask application.
         """
-        from .flask._settings import init_app
+        from ..flask._settings import init_app
 
         init_app(self, app)
 
