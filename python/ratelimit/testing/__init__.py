@@ -104,9 +104,8 @@ def clear_limits(*, everything: bool = False) -> None:
     from ..web._report import report_once
     from ..web.group import groups
 
-    # An unopened store may still hold the counters of an earlier test run.
     for group in list(groups):
-        group._open_if_configured()
+        group._open_for_clearing()
     if everything:
         _clear_memory()
         _free_places(with_own_clock=True)

@@ -194,3 +194,19 @@ async def should_refund(refund_if: Callback, status: int, can_wait: bool) -> boo
         advice = "so nothing is refunded. It gets the status as an integer, and must return True or False"
         report_once(f"refund_failed: {refund_if} raised {type(error).__name__}, {advice}", error)
     return False
+
+
+def warn_of_reset(rule: "Rule") -> None:
+    """Warns of `reset(request)` on a route without the limit, and shows how to reset by key."""
+    call = "reset((route, key))" if rule.per_route else "reset(key)"
+    call = f"{call} on a limiter that the plan function returns" if rule.has_plans else f"limit.limiter.{call}"
+    warning = (
+        f'not_attached: reset(request) did nothing, because the limit "{rule.name}" is not on the route of this '
+        f"request. Call {call}"
+    )
+    if rule.per_route:
+        warning += (
+            '. The route is the limited one: its endpoint in Flask ("auth.login"), its methods and path in FastAPI '
+            '("POST /login"), or its pattern in Django ("/login/")'
+        )
+    report_once(warning, known=rule.reported)

@@ -13,6 +13,8 @@ from ._charges import Charge, Entry
 from ._dry_run import DryRunLog, warn_of_shared_counters
 from ._function import Callback
 from ._limiters import RATE_OPTIONS, AnyLimiter, Limiters, has_async_client, in_use, only_counts
+from ._pending import current, is_pending
+from ._plan_warnings import check_chosen, check_failures_of, check_lockout, check_store_of
 from ._report import report_once, track_limiter
 from ._request import Request
 from ._workers import warn_of_workers
@@ -64,7 +66,17 @@ class Rule:
         self._by_policies: dict[object, Attached] = {}
         self._by_limiter: WeakKeyDictionary[AnyLimit, _Terms] = WeakKeyDictionary()
         self._by_rule: WeakKeyDictionary[Rule, Rule] = WeakKeyDictionary()
-        self._attached = None if isinstance(limit, Callback) else self._attach(limit)
+        self._attached: Attached | None = None
+        """None for a plan function, and for a pending limiter until its first request."""
+        if is_pending(limit):
+            # Only validates the options.
+            self._terms_of(current(cast(AnyLimit, limit)))
+        elif not isinstance(limit, Callback):
+            self._attached = self._attach(limit)
+
+    def defer_to(self, pending: Any) -> None:
+        """Uses a pending limiter in place of the one that it stands for."""
+        self.limit, self._attached = pending, None
 
     async def decide(self, request: Request, exchange: Exchange, owners: tuple[object, ...]) -> Denial | None:
         """Checks the request and records the decision in the exchange under `owners`. Returns the denial, if any."""
@@ -73,6 +85,8 @@ class Rule:
         if self._skips and await self.skips(request):
             return await self.bypass(exchange)
         attached = self._attached
+        if attached is None and not isinstance(self.limit, Callback):
+            attached = self._attached = self._attach(self.limit)
         if attached is None:
             chosen = await cast(Callback, self.limit).call(request.can_wait, request.given())
             plan = self._read_plan(chosen, request.method)
@@ -208,8 +222,9 @@ class Rule:
 
     @property
     def name(self) -> str:
-        of_limiter = None if isinstance(self.limit, Callback) else own_name(self.limit)
-        return self.options.get("name") or of_limiter or "default"
+        if name := self.options.get("name"):
+            return name
+        return "default" if isinstance(self.limit, Callback) else own_name(self.limit) or "default"
 
     def name_of(self, limiter: AnyLimit, decision: Decision | None = None) -> str:
         """Returns the limit's name for a log, or with `names` that of the deciding policy."""
@@ -274,7 +289,7 @@ class Rule:
         names = [name for name in ("limit", "cost", "on_denied", "store") if is_async(given.get(name))]
         names += ["skip" for skip in self._skips if is_async(skip.function)]
         names += ["key"] if self.key.is_async else []
-        names += ["store"] if not isinstance(limit, Callback) and has_async_client(limit) else []
+        names += ["store"] if not isinstance(limit, Callback) and has_async_client(current(limit)) else []
         if names:
             raise TypeError(f"{names[0]} is an async function, but {where} calls plain functions only")
 
@@ -317,28 +332,17 @@ class Rule:
             original = chosen._original or chosen
             if original not in self._by_limiter:
                 if not isinstance(original, SharedLimiter):
-                    self._check_store_of(original)
+                    check_store_of(self, original)
                 if not isinstance(original, Concurrency):
-                    self._check_lockout(original._lockout_ms)
-                self._check_failures_of(original)
+                    check_lockout(self, original._lockout_ms)
+                check_failures_of(self, original)
                 self._by_limiter[original] = self._attach(original)[1]
             terms = self._by_limiter[chosen] = self._terms_of(chosen)
         return chosen, terms, chosen._is_shared
 
     def _complete(self, chosen: "Rule") -> "Rule":
         """Returns the selected limit with its own counters and options, inheriting the options that it leaves unset."""
-        for name, default in (("count_preflight", False), ("override_defaults", False), ("overridable", True)):
-            if bool(chosen.options.get(name, default)) != default == bool(self.options.get(name, default)):
-                report_once(
-                    f"ignored_option: {name} has no effect on a limit that {self.limit} returns. Give it to the "
-                    "RateLimit that has the function"
-                )
-        if "store" not in chosen.limiters.options:
-            self._check_store_of(chosen.limit)
-        limit = chosen.limit
-        self._check_lockout(chosen.options.get("lockout_ms") if isinstance(limit, Callback) else limit._lockout_ms)
-        if not isinstance(limit, Callback):
-            self._check_failures_of(limit)
+        check_chosen(self, chosen)
         inherited = {name: value for name, value in self.options.items() if name not in NOT_INHERITED}
         if not isinstance(chosen.limit, Callback) and only_counts(chosen.limit) and inherited.pop("refund_if", None):
             report_once(f"ignored_option: refund_if has no effect when {self.limit} returns a store that only counts")
@@ -347,29 +351,6 @@ class Rule:
         rule = Rule(chosen.limit, chosen.limiters, cast(Options, {**inherited, **chosen.options, **over_group}))
         rule.of_group = rule.options.keys() - own - (chosen.options.keys() - chosen.of_group)
         return rule
-
-    def _check_lockout(self, of_chosen: int | None) -> None:
-        if "lockout_ms" in self.limiters.options and of_chosen is None:
-            report_once(
-                f"ignored_option: lockout_ms is for texts, but {self.limit} returned a limit that locks nobody out. "
-                "Give lockout_ms to that limit or its limiter"
-            )
-
-    def _check_failures_of(self, chosen: AnyLimit) -> None:
-        if chosen._fails_open and self.limiters.options.get("on_store_error", "allow") != "allow":
-            report_once(
-                f"ignored_option: on_store_error is for texts, but {self.limit} returned a limit that allows all "
-                "requests while its store is down. Give on_store_error to that limit, or to shared(...)"
-            )
-
-    def _check_store_of(self, chosen: AnyLimit | Callback) -> None:
-        if isinstance(chosen, Concurrency) and chosen._has_store:
-            return
-        if "store" in self.limiters.options and (isinstance(chosen, Callback) or not chosen._is_shared):
-            report_once(
-                f"ignored_option: store is for texts, but {self.limit} returned a limit that counts in this process. "
-                "Give the store to that limit too, or return text"
-            )
 
 
 def rule_of(limit: Any, limiters: Limiters, options: Options) -> Rule:

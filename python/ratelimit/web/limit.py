@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeAlias, TypeVar, 
 from .._concurrency import Concurrency
 from .._limiter import Limiter
 from .._shared import SharedLimiter
+from ._charges import warn_of_reset
 from ._defaults import effect_of, override, stand_back
 from ._early_ends import EarlyEnds
 from ._function import Callback
 from ._limiters import Limiters, Policies
-from ._report import report_once
 from ._request import Request
 from ._rule import Rule, rule_of
 from ._settling import check_true_cost
@@ -36,15 +36,6 @@ ViewClass = TypeVar("ViewClass", bound=type[Any])
 
 Choice: TypeAlias = "Policies | Limiter | SharedLimiter | Concurrency | RateLimit | None"
 Plans: TypeAlias = "Callable[[Any], Choice | Awaitable[Choice]] | Callable[[], Choice | Awaitable[Choice]]"
-
-NOT_RESET = (
-    'not_attached: reset(request) did nothing, because the limit "{name}" is not on the route of this request. '
-    "Reset by key instead: {limiter}.reset({key})"
-)
-ROUTE_IN_KEY = (
-    '. The route is the limited one: its endpoint in Flask ("auth.login"), its methods and path in FastAPI '
-    '("POST /login"), or its pattern in Django ("/login/")'
-)
 
 disabled_blocks: list[object] = []
 """Holds one item for each active `ratelimit.testing.limits_off` block."""
@@ -205,10 +196,7 @@ class RateLimit:
         exchange = exchange_of(request) or Exchange()
         exchange.reset(self)
         if self not in exchange.reached and self._is_active() and not disabled_blocks:
-            rule = self._rule
-            limiter = "the_plans_limiter" if rule.has_plans else "limit.limiter"
-            warning = NOT_RESET.format(name=rule.name, limiter=limiter, key="(route, key)" if rule.per_route else "key")
-            report_once(warning + ROUTE_IN_KEY if rule.per_route else warning, known=rule.reported)
+            warn_of_reset(self._rule)
 
     def asgi(self, app: Any) -> "RateLimitMiddleware":
         """Wraps an ASGI application in this limit: `app = limit.asgi(app)`.

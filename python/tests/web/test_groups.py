@@ -152,6 +152,7 @@ KEEP = {
 @pytest.mark.parametrize("kind", KEEP)
 def test_a_kept_limiter_is_reported_once_it_is_outdated(kind, change, caplog):
     limits = Limits(store="memory://")
+    limits.configure()
     limit = limits.limit("1/day", name="kept")
     _kept = KEEP[kind](limits, limit)
     with warns(caplog):
@@ -223,6 +224,7 @@ def test_clear_limits_spares_a_store_that_the_group_has_left(redis, name, for_te
     limits = Limits(store=redis.url)
     plan = limits.limit(lambda: "sliding 1/day", name=name)
     kept = [limits.limit("sliding 1/day", name=name).limiter, limits.shared("sliding 1/day", name=name)]
+    assert all(limiter.peek("192.0.2.1") for limiter in kept)
     app = app_of(plan)
     assert passed(app) == 1
     limits.configure(**for_tests)
@@ -237,7 +239,7 @@ def test_a_group_never_loses_its_store_in_silence(redis, caplog):
     limits, first = Limits(), flask.Flask("first")
     limits.enabled = True
     with warns(caplog, "not_configured"):
-        limits.shared("1/day", name="mail")
+        limits.shared("1/day", name="mail").check("ada")
     first.config["RATELIMIT_STORAGE_URI"] = redis.url
     limits.init_app(first)
     with warns(caplog, "not_configured"):

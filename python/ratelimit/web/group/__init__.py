@@ -1,32 +1,26 @@
 """`Limits`: one configuration for limits that are declared at import and configured at startup."""
 
-import re
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Mapping
 from threading import RLock
 from typing import TYPE_CHECKING, Any, cast
 from weakref import WeakSet
 
 from ..._concurrency import Concurrency
-from ..._in_use import Owner
 from ..._limiter import Limiter
 from ..._ratelimit import Policy
-from ..._shared import SharedLimiter, shared
-from .._early_ends import EarlyEnds
-from .._limiters import LIMITER_OPTIONS, RATE_OPTIONS, IdleLimiters, Limiters, Policies, in_use
+from ..._shared import SharedLimiter
+from .._limiters import Policies, in_use
+from .._pending import current, is_pending, pending_limiter
 from .._report import report_once
-from .._request import Request
-from .._rule import Rule, rule_of
-from ..exchange import Denial, Exchange
 from ..limit import Plans, RateLimit
 from ..options import Options, check_options
-from ..routes import mark
-from ._handed_out import HandedOut
+from ._configuration import MEMORY, Configuration, require_name
+from ._handed_out import MAX_CACHED, L
+from ._limit import GroupLimit
 
 if TYPE_CHECKING:
     from flask import Flask
     from typing_extensions import Unpack
-
-MEMORY = "memory://"
 
 NOT_CONFIGURED = (
     "not_configured: a group of limits is used before it has a store, so it counts in the memory of this process. "
@@ -35,10 +29,6 @@ NOT_CONFIGURED = (
 STORE_DROPPED = (
     "not_configured: a configuration without a store has replaced one that had it, so the group now counts in the "
     'memory of this process. Give the store again, or "memory://"'
-)
-SKIP_REPLACED = (
-    'ignored_option: the limit "{}" has its own skip, so that of its group does not apply. Write skip=[of_group, own] '
-    "for both, or skip=[own] to keep this"
 )
 
 groups: "WeakSet[Limits]" = WeakSet()
@@ -76,6 +66,8 @@ class Limits:
 
     _advice = "Call limits.configure(store=...) at startup"
     _had_store = False
+    _is_configured = False
+    """Whether `configure` or `init_app` has been called."""
 
     def __init__(self, **defaults: "Unpack[GroupOptions]") -> None:
         self._lock = RLock()
@@ -83,6 +75,8 @@ class Limits:
         self._layers: dict[str, Mapping[str, Any]] = {"constructor": defaults}
         """The options by where they came from, oldest first."""
         self._configuration = Configuration(defaults, is_open=False, earlier=None)
+        self._early: dict[object, Any] = {}
+        """What `shared` and `concurrency` have returned before the group was configured, by their arguments."""
         groups.add(self)
 
     def limit(
@@ -108,7 +102,8 @@ class Limits:
     def shared(self, policies: Policies, /, *, name: str, **options: Any) -> SharedLimiter:
         """Returns a limiter in the group's store, for checks in your own code.
 
-        Call it where you check the limit. The result is cached, and one that you keep does not follow `configure`.
+        The result is cached. If the group is not configured yet, as at import, the limiter takes the configuration at
+        its first use. It does not follow a later `configure`.
 
         Args:
             policies: A policy string such as `"3/hour"`, a `Policy`, or a list of up to four.
@@ -119,13 +114,16 @@ class Limits:
             ValueError: A policy or an option is invalid.
             TypeError: An option is unknown or has the wrong type.
         """
-        return self._opened().limiter_of(policies, name, options)
+        if not isinstance(policies, (str, Policy)):
+            policies = Limiter(policies, max_identities=1).policies
+        key = (policies, name, *options.items())
+        return self._hand_out(key, lambda configuration: configuration.limiter_of(policies, name, options))
 
     def concurrency(self, limit: int, /, *, name: str, **options: Any) -> Concurrency:
         """Returns a concurrency limit in the group's store.
 
-        Call it where you use the limit, or in a plan function. The result is cached, and one that you keep does not
-        follow `configure`.
+        The result is cached. If the group is not configured yet, as at import, the limit takes the configuration at its
+        first use. It does not follow a later `configure`.
 
         Args:
             limit: The number of places per key, 0 to 1,000. All limits of one name share their leases.
@@ -136,7 +134,8 @@ class Limits:
             ValueError: The limit or an option is invalid.
             TypeError: An option is unknown or has the wrong type.
         """
-        return self._opened().concurrency_of(name, options).with_limit(limit)
+        key = (Concurrency, repr(limit), name, *options.items())
+        return self._hand_out(key, lambda configuration: configuration.concurrency_of(name, options).with_limit(limit))
 
     def configure(self, **options: "Unpack[GroupOptions]") -> None:
         """Sets the group's options, on top of the constructor's, and opens the store.
@@ -182,11 +181,29 @@ class Limits:
     def enabled(self, enabled: bool) -> None:
         self._set("attribute", {"enabled": enabled})
 
+    def _hand_out(self, key: object, find: Callable[[Configuration], L]) -> L:
+        if (early := self._early.get(key)) is not None:
+            return cast(L, early)
+        if self._is_configured:
+            return find(self._configuration)
+        early = pending_limiter(lambda is_use: find(self._opened() if is_use else self._configuration))
+        if len(self._early) >= MAX_CACHED:
+            self._early.clear()
+        return cast(L, self._early.setdefault(key, early))
+
+    def _open_for_clearing(self) -> None:
+        """Registers all counters with `clear_limits`. An unopened store may hold those of an earlier test run."""
+        self._open_if_configured()
+        for limiter in list(self._early.values()):
+            current(limiter)
+
     def _set(self, source: str, options: Mapping[str, Any]) -> None:
         """Replaces the options from one source, which now win over the others, and opens the store."""
         with self._lock:
             layers = {name: layer for name, layer in self._layers.items() if name != source} | {source: options}
             self._apply(layers, is_open=source != "attribute" or self._configuration.is_open)
+            if source in ("configure", "settings"):
+                self._is_configured = True
 
     def _apply(self, layers: dict[str, Mapping[str, Any]], is_open: bool) -> None:
         # `store=None`, as from an unset environment variable, does not remove another source's store.
@@ -199,6 +216,7 @@ class Limits:
         self._layers, self._configuration = layers, configuration
         if configuration.in_store is not earlier.in_store:
             in_use.forget(earlier.in_store)
+        self._early = {key: limiter for key, limiter in self._early.copy().items() if is_pending(limiter)}
         earlier.handed_out.reconfigure(configuration.handed_out.settings)
         if configuration.store is not None:
             self._had_store = configuration.store != MEMORY
@@ -220,139 +238,3 @@ class Limits:
                     if self.enabled:
                         report_once(NOT_CONFIGURED.format(self._advice))
         return self._configuration
-
-
-class Configuration:
-    """The validated options of a group between two calls of `configure`, and the limiters that it has handed out."""
-
-    def __init__(self, options: Mapping[str, Any], is_open: bool, earlier: "Configuration | None") -> None:
-        self.defaults = dict(options)
-        self.prefix = self.defaults.pop("prefix", None)
-        if not isinstance(self.prefix, str | None):
-            raise TypeError(f"prefix is {self.prefix!r}, must be str")
-        for name in self.defaults.keys() & {"name", "names"}:
-            raise TypeError(f"{name} is {options[name]!r}, but each limit needs its own. For the group write prefix")
-        check_options(self.defaults)
-        self.is_enabled: bool = self.defaults.pop("enabled", True)
-        self.is_open = is_open
-        self.is_active = is_open and self.is_enabled
-        self.store = self.defaults.get("store")
-        self._in_memory: Owner = earlier._in_memory if earlier else Owner()
-        self.in_store: Owner = (
-            earlier.in_store if earlier and self.is_active and earlier.store == self.store else Owner()
-        )
-        # Raises here what the group's first limit would raise.
-        probe = self._complete({"name": "group"})
-        rule_of("1/day", IdleLimiters(probe), probe)
-        self._validate_store(probe.get("store"))
-        settings = self.is_active and (self.prefix, Limiters(probe).options)
-        self.handed_out: HandedOut = (
-            earlier.handed_out if earlier and earlier.handed_out.settings == settings else HandedOut(settings)
-        )
-
-    def rule_of(self, limit: Any, own: Options) -> Rule:
-        if isinstance(limit, (Limiter, SharedLimiter, Concurrency)):
-            left_out: tuple[str, ...] = LIMITER_OPTIONS
-            if isinstance(limit, Concurrency):
-                # It does not limit the rate, so it is no substitute for a default that does.
-                left_out += (*RATE_OPTIONS, "override_defaults")
-            inherited = {name: value for name, value in self.defaults.items() if name not in left_out}
-            return rule_of(limit, Limiters(own), cast(Options, {**inherited, **own}))
-        options = self._complete(own)
-        return rule_of(limit, self._factory(options), options)
-
-    def limiter_of(self, policies: Policies, name: str, own: dict[str, Any]) -> SharedLimiter:
-        if not isinstance(policies, (str, Policy)):
-            policies = Limiter(policies, max_identities=1).policies
-        key = (policies, name, *own.items())
-        limiter: SharedLimiter | None = self.handed_out.cache.get(key)
-        if limiter is None:
-            limiter = self.handed_out.add(key, cast(SharedLimiter, self._named_factory(name, own).make(policies)), name)
-        return limiter
-
-    def concurrency_of(self, name: str, own: dict[str, Any]) -> Concurrency:
-        """Returns the original of a name's views, so that one task renews the leases of all plans."""
-        key = (Concurrency, name, *own.items())
-        jobs: Concurrency | None = self.handed_out.cache.get(key)
-        if jobs is None:
-            factory = self._named_factory(name, {"lockout_ms": None, **own})
-            jobs = self.handed_out.add(key, factory.make_concurrency(0), name)
-        return jobs
-
-    def _named_factory(self, name: str, own: dict[str, Any]) -> Limiters:
-        require_name(name)
-        factory = self._factory(self._complete({**own, "name": name}))
-        factory.options |= {option: value for option, value in own.items() if option not in LIMITER_OPTIONS}
-        return factory
-
-    def _complete(self, own: Mapping[str, Any]) -> Options:
-        options = {**self.defaults, **own}
-        return cast(Options, options | {"store": MEMORY} if options.get("store") is None else options)
-
-    def _factory(self, options: Options) -> Limiters:
-        if self.is_active:
-            return Limiters(options, self.prefix, self._in_memory if options.get("store") == MEMORY else self.in_store)
-        self._validate_store(options.get("store"))
-        return IdleLimiters(options, self.prefix)
-
-    def _validate_store(self, store: Any) -> None:
-        # Other stores connect at a limiter's first call, so creating one only reads the URL.
-        opens_at_once = re.match(r"(?i)\s*(file|cluster)://", str(store))
-        if self.is_enabled and (self.is_open or not opens_at_once):
-            shared("1/day", name="group-probe", store=store)
-
-
-class GroupLimit(RateLimit):
-    """A `RateLimit` whose rule is built again for each configuration of its group."""
-
-    def __init__(self, group: Limits, limit: Any, options: Options) -> None:
-        is_iterator = hasattr(limit, "__next__")
-        self._group, self._limit, self._options = group, tuple(limit) if is_iterator else limit, options
-        self._requirements: dict[Callable[[Rule, str], None], str] = {}
-        self.enabled = options.get("enabled", True)
-        self._early_ends = EarlyEnds()
-        self._use(self._rule_in(group._configuration))
-
-    def _rule_in(self, configuration: Configuration) -> Rule:
-        rule = configuration.rule_of(self._limit, self._options)
-        rule.of_group = rule.options.keys() - self._options.keys()
-        own_skip = self._options.get("skip")
-        if callable(own_skip) and configuration.defaults.get("skip") not in (None, own_skip):
-            report_once(SKIP_REPLACED.format(rule.name))
-        for requirement, where in list(self._requirements.items()):
-            requirement(rule, where)
-        return rule
-
-    @property
-    def limiter(self) -> Any:
-        configuration, limiter = self._group._opened(), super().limiter
-        if limiter is not None and limiter is not self._limit:
-            configuration.handed_out.track(limiter, self._options.get("name") or "")
-        return limiter
-
-    def _require(self, requirement: Callable[[Rule, str], None], where: str) -> None:
-        super()._require(requirement, where)
-        self._requirements[requirement] = where
-
-    def decide(
-        self, request: Request, exchange: Exchange, is_default: bool = False
-    ) -> Coroutine[Any, Any, Denial | None]:
-        if self._group._configuration.is_active or self._group._opened().is_active:
-            return RateLimit.decide(self, request, exchange, is_default)
-        return self._rule.bypass(exchange)
-
-    def _is_active(self) -> bool:
-        return self._group._opened().is_active and self.enabled
-
-    def _applies_to(self, method: str) -> bool:
-        return self._group._opened().is_active and super()._applies_to(method)
-
-    def _mark(self, view: object) -> None:
-        # A later configuration may set `override_defaults`.
-        mark(view, self, may_override=True)
-
-
-def require_name(name: object) -> None:
-    if not (name and isinstance(name, str)):
-        given = "missing" if name is None else repr(name)
-        raise TypeError(f'name is {given}, but it names the counters in the store. Write name="login"')
