@@ -129,6 +129,7 @@ class RateLimit:
         self._rule = rule
         self._override_defaults = rule.options.get("override_defaults", False)
         self._is_overridable = rule.options.get("overridable", True)
+        self._is_plain = not (rule.methods or rule.per_route or rule.dry_run or self._override_defaults)
         if self._override_defaults:
             Marks.exist = True
 
@@ -352,6 +353,10 @@ class RateLimit:
         Returns:
             A coroutine that returns the denial, or None if the request may proceed.
         """
+        if self._is_plain and self.enabled and not disabled_blocks and not (is_default and Marks.exist):
+            # The usual limit has nothing to resolve, and the two calls below would slow its request measurably.
+            exchange.reached.append(self)
+            return self._rule.decide(request, exchange, (self,))
         effect = "off" if disabled_blocks else effect_of(self, request, is_default)
         if effect == "applies":
             if is_default and self._is_overridable and not self._override_defaults:

@@ -288,7 +288,7 @@ def check(limit: RateLimit, group: Flask | Blueprint) -> Response | None:
     exchange, flask_request = current(group)
     earlier = len(exchange.attached)
     denial = run(limit.decide(flask_request, exchange, True))
-    # The view's limit takes the place of this one, and so also its name in the headers.
+    # A view's limit that replaces this one also takes its name in the headers.
     if limit._override_defaults and limit not in exchange.reached:
         del exchange.attached[earlier:]
     return None if denial is None else response_of(denial)
