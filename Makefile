@@ -116,6 +116,8 @@ test-javascript-slow: ## The npm package: memory leaks, released programs, and t
 test-javascript-stores: ## The npm package with the Redis, PostgreSQL and cluster stores
 test-javascript-package: ## The npm package as installed and bundled, its CLI, and the examples in the manual
 test-web: ## The same fixed and generated requests against the Rust, Python and JavaScript middleware
+test-peers-python: ## Generated applications with our middleware, and with Flask-Limiter, slowapi and django-ratelimit
+test-peers-javascript: ## The same with express-rate-limit, @fastify/rate-limit and @nestjs/throttler
 test-command: ## The CLI's released flags, and the console examples in the manual
 test-model: ## The Python reference model that generates the test vectors
 test-scripts: ## The scripts that run these tests

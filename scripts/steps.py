@@ -187,6 +187,7 @@ BUILDS = {
     "build-npm-archives": build(f"{NPM_BUILD} test-archives", "build-npm"),
     "build-npm-oldest": build(npm_ci("--include=dev", "for-tests", directory="node/test/oldest"), needs="node"),
     "build-packaging": build(npm_ci("--include=dev", "for-tests", directory="node/test/packaging"), needs="node"),
+    "build-peers": build(npm_ci("", "for-tests", directory="tests/peers/javascript"), needs="node"),
     "build-runtimes": build(npm_ci("--include=dev", "for-tests", directory="node/test/runtimes"), needs="node"),
     # The addon as it is published. With glibc, Zig links it against an old version.
     "build-addon": build(
@@ -263,6 +264,8 @@ REST = {
         NO_EXTRA_CAS + unittest("tests/web") + f"{WEB_TABLE} ${{ARGS:-{FRAMEWORKS}}}",
         "build-wheel build-npm build-examples",
     ),
+    "test-peers-python": Step('"$BIN/python" tests/peers/python/run.py $ARGS', "build-wheel"),
+    "test-peers-javascript": Step("node tests/peers/javascript/run.mjs $ARGS", "build-npm build-peers"),
     "test-python-types": Step(
         """cd python/tests
         "$BIN/stubtest" --concise --allowlist stubtest.txt --mypy-config-file ../pyproject.toml ratelimit
@@ -374,7 +377,7 @@ CHECK = {
         f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
         "$BIN/ruff" format --check --quiet scripts site benches tests
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
-        "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys tests/leases
+        "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys tests/leases tests/peers/python
         MYPYPATH=python:scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" \
             tests/platforms/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}; {RUFF} format --check {PYTHON_SOURCES}
@@ -427,8 +430,8 @@ PACKAGES = {
         venv("oldest", "python/requirements-oldest.txt")
         + f'BIN="$CARGO_TARGET_DIR/python/oldest/bin"; {INSTALL_WHEEL}\n'
         + pytest(
-            "-W ignore tests/web/test_{concurrency_limits,groups}.py "
-            "tests/web/routes/test_{defaults,django_apis,flask_factories}.py "
+            "-W ignore tests/web/test_{concurrency_limits,django_habits,groups}.py "
+            "tests/web/routes/test_{defaults,django_apis,early_ends,flask_factories,listing}.py "
             # An old FastAPI needs the middleware for a concurrency limit.
             "tests/web/test_methods_and_reset.py -k 'not holds_its_place[False]'"
         ),
