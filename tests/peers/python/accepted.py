@@ -1,0 +1,54 @@
+"""Adjustments that several peers need. Each names its row of differences.md in brackets."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from counters import counters
+from description import Application, Limit
+from traffic import Message, trace
+
+
+def send_with_free_denial(site, message: Message) -> int:
+    """[denials] Restores the peer's counters if it denies a request before the view."""
+    before = counters.copy()
+    status = site.send(message)
+    if status == 429 and "view" not in trace.steps:
+        counters.clear()
+        counters.update(before)
+    return status
+
+
+def is_free_preflight(app: Application) -> bool:
+    """[preflights]"""
+    return trace.request.method == "OPTIONS" and trace.request.cors == "preflight" and not app.counts_preflight
+
+
+def methods_of(limit: Limit) -> list[str] | None:
+    """[HEAD]"""
+    if "GET" in limit.methods:
+        return [*limit.methods, "HEAD"]
+    return list(limit.methods) or None
+
+
+class Overrides:
+    """[other methods] A value for the peer's `override_defaults` that is false outside the limit's methods."""
+
+    is_suspended = False
+
+    def __init__(self, limit: Limit) -> None:
+        self.limit = limit
+
+    def __bool__(self) -> bool:
+        if self.limit.keeps_defaults or Overrides.is_suspended:
+            return False
+        return not self.limit.methods or trace.request.method in methods_of(self.limit)
+
+    @classmethod
+    @contextmanager
+    def suspended(cls) -> Iterator[None]:
+        """Makes the peer select the limits that are replaced, too."""
+        cls.is_suspended = True
+        try:
+            yield
+        finally:
+            cls.is_suspended = False

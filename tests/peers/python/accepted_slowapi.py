@@ -1,0 +1,85 @@
+"""slowapi with the adjustments of differences.md. It still selects, keys and counts the limits itself."""
+
+from accepted import is_free_preflight
+from description import Application, name_of_window
+from fastapi import Request
+from slowapi import Limiter
+from slowapi.errors import RateLimitExceeded
+from slowapi.middleware import async_check_limits
+
+
+def is_default(limit) -> bool:
+    return name_of_window(limit.limit.multiples) == "default"
+
+
+def unknown_path():
+    """[all requests] Stands in for the handler of a request without a route."""
+
+
+class AdjustedLimiter(Limiter):
+    def __init__(self, app: Application, key_func, **options) -> None:
+        super().__init__(key_func, **options)
+        self.description = app
+        self.handlers = {}
+        """By method and path, without the path's parameter."""
+
+    def handler_of(self, request: Request):
+        return self.handlers.get((request.method, route_of(request)), unknown_path)
+
+    def _check_request_limit(self, request, endpoint_func, in_middleware=True):
+        # [paths]
+        route = "unknown" if endpoint_func is unknown_path else f"{route_of(request)} {endpoint_func.__name__}"
+        limits = self.select(request, endpoint_func, in_middleware)
+        of_decorator = self.select(request, endpoint_func, in_middleware=False)
+        replaced = []
+        if in_middleware:
+            # [rate functions] The decorator's selection decides whether the default applies.
+            if not any(map(is_default, of_decorator)):
+                replaced = [limit for limit in limits if is_default(limit)]
+        elif self.description.has_middleware:
+            limits = [limit for limit in limits if not is_default(limit)]  # [order]
+        # [exempt and limited] Without this call, the decorator fails.
+        super()._Limiter__evaluate_limits(request, route, [limit for limit in limits if limit not in replaced])
+
+        # [early ends] The middleware charges these, unless the decorator comes here and empties the list.
+        request.state.owed = []
+        if all(limit.is_exempt(request) for limit in of_decorator if limit.override_defaults):
+            return
+        for limit in replaced:
+            if key := limit.key_func(request):
+                counter = (limit.limit, key, route, "early")
+                if not self.limiter.test(*counter):
+                    raise RateLimitExceeded(limit)
+                request.state.owed.append(counter)
+
+    def select(self, request, handler, in_middleware: bool) -> list:
+        """Returns the limits that the peer would check."""
+        self.selected = []
+        if not is_free_preflight(self.description):
+            super()._check_request_limit(request, handler, in_middleware)
+        return self.selected
+
+    def _Limiter__evaluate_limits(self, request, endpoint, limits):
+        self.selected = limits
+
+
+def route_of(request: Request) -> str:
+    return request["path"].rpartition("/")[0]
+
+
+class AdjustedMiddleware:
+    """[all requests] Runs the check of `SlowAPIMiddleware`, also where that finds a decorator or no handler."""
+
+    def __init__(self, app, limiter: AdjustedLimiter) -> None:
+        self.app = app
+        self.limiter = limiter
+
+    async def __call__(self, scope, receive, send):
+        request = Request(scope)
+        denial, _ = await async_check_limits(self.limiter, request, self.limiter.handler_of(request), request.app)
+        if denial is not None:
+            await denial(scope, receive, send)
+            return
+        await self.app(scope, receive, send)
+        for counter in request.state.owed:
+            self.limiter.limiter.hit(*counter)

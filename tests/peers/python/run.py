@@ -1,0 +1,73 @@
+"""Compares generated applications under other rate limiters with their translations by docs/guides/migrating.md."""
+
+import argparse
+import importlib
+import logging
+import sys
+from concurrent.futures import ProcessPoolExecutor
+
+import generate
+from compare import compare, shrink
+from description import show
+
+PEERS = {
+    "flask-limiter": ("flask_sites", generate.for_flask_limiter),
+    "slowapi": ("fastapi_sites", generate.for_slowapi),
+    "django-ratelimit": ("django_sites", generate.for_django_ratelimit),
+}
+BATCH = 80
+"""The seeds per process. The frameworks' caches keep earlier applications alive, which slows `clear_limits` down."""
+MAX_SHRUNK = 3
+"""Shrinking is slow, so a peer's later failures get one line each."""
+
+
+def run_batch(peer: str, seeds: range, earlier_failures: int) -> int:
+    """Prints the failures, and returns their number."""
+    logging.disable()  # The frameworks and the peers log each denial and each error.
+    module, generate_application = PEERS[peer]
+    sites = importlib.import_module(module)
+    failed = 0
+    for seed in seeds:
+        app = generate_application(generate.Dice(seed))
+        difference = compare(sites, app)
+        if difference is None:
+            continue
+        failed += 1
+        print(f"FAILED {peer}, seed {seed}: {difference.kind}", flush=True)
+        if earlier_failures + failed <= MAX_SHRUNK:
+            app, difference = shrink(sites, app, difference)
+            print(f"  {show(app)}\n  {difference.details}")
+            print(f"  repeat: {sys.executable} {sys.argv[0]} --first {seed} --seeds 1 {peer}", flush=True)
+    return failed
+
+
+def count_failures(peer: str, seeds: range) -> int:
+    failed = 0
+    for start in range(0, len(seeds), BATCH):
+        with ProcessPoolExecutor(1) as process:
+            failed += process.submit(run_batch, peer, seeds[start : start + BATCH], failed).result()
+    print(f"{peer}: {len(seeds) - failed} of {len(seeds)} applications agree", flush=True)
+    return failed
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("peers", nargs="*", metavar="PEER", help=f"{', '.join(PEERS)} (default: all)")
+    parser.add_argument("--seeds", type=int, default=50, metavar="N", help="seeds per peer (default: %(default)s)")
+    parser.add_argument("--first", type=int, default=0, metavar="N", help="the first seed (default: %(default)s)")
+    arguments = parser.parse_args()
+    peers = arguments.peers or list(PEERS)
+    for peer in peers:
+        if peer not in PEERS:
+            parser.error(f"PEER is {peer!r}, must be one of {', '.join(PEERS)}")
+    if arguments.seeds < 1:
+        parser.error(f"--seeds is {arguments.seeds}, must be at least 1")
+
+    seeds = range(arguments.first, arguments.first + arguments.seeds)
+    failed = sum(count_failures(peer, seeds) for peer in peers)
+    print(f"{len(peers) * len(seeds) - failed} passed, {failed} failed")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
