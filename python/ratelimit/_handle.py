@@ -74,6 +74,8 @@ class Handle(_Handle):
     _clients: "tuple[RedisThrough, ...]" = ()
     _original: Any = None
     """For a view, the limiter that owns the counters."""
+    _stand_in: "Handle | None" = None
+    """What native code must get in place of a limiter that its `Limits` group has not configured yet."""
 
     def __reduce_ex__(self, protocol: SupportsIndex, /) -> str | tuple[Any, ...]:
         # A view is rebuilt from its original, whose policies are part of the storage key.

@@ -146,7 +146,7 @@ def check_all(*parts: Part) -> AllDecisions:
     """
     request = Parts(parts)
     request.require_sync("check_all")
-    return request.result(finish(_check_all(request.parts), request))
+    return request.result(finish(_check_all(request.native), request))
 
 
 async def acheck_all(*parts: Part) -> AllDecisions:
@@ -162,7 +162,7 @@ async def acheck_all(*parts: Part) -> AllDecisions:
         The combined result, which is truthy if every part was allowed.
     """
     request = Parts(parts)
-    return request.result(await finish_in_loop(_check_all(request.parts), request))
+    return request.result(await finish_in_loop(_check_all(request.native), request))
 
 
 def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
@@ -187,7 +187,7 @@ def consume_all(*parts: Part, timeout: float | None) -> AllDecisions:
     """
     request = Parts(parts)
     request.require_sync("consume_all")
-    return request.result(finish(_consume_all(request.parts, timeout), request))
+    return request.result(finish(_consume_all(request.native, timeout), request))
 
 
 async def aconsume_all(*parts: Part, timeout: float | None) -> AllDecisions:
@@ -207,24 +207,30 @@ async def aconsume_all(*parts: Part, timeout: float | None) -> AllDecisions:
         RuntimeError: A limiter is closed, or its `max_waiters` calls are already waiting.
     """
     request = Parts(parts)
-    return request.result(await finish_in_loop(_consume_all(request.parts, timeout), request))
+    return request.result(await finish_in_loop(_consume_all(request.native, timeout), request))
 
 
 class Parts:
     """The normalized parts of one call, and the user code that the caller must run for their stores."""
 
-    __slots__ = ("_clients", "_function", "parts")
+    __slots__ = ("_clients", "_function", "native", "parts")
 
     def __init__(self, given: tuple[Part, ...]) -> None:
         self.parts: list[tuple[Handle, Key, int]] = []
         self._function: StoreFunction | None = None
         self._clients: tuple[RedisThrough, ...] = ()
+        has_stand_in = False
         for index, part in enumerate(given):
             limiter, key, cost = parse_part(index, part)
             self.parts.append((limiter, key if type(key) in IMMUTABLE else snapshot(key), cost))
             self._clients += limiter._clients
             # Only the last part can have a function store.
             self._function = limiter._function
+            if limiter._stand_in is not None:
+                has_stand_in = True
+        self.native = self.parts
+        if has_stand_in:
+            self.native = [(limiter._stand_in or limiter, key, cost) for limiter, key, cost in self.parts]
 
     def result(self, fields: dict[str, Any]) -> AllDecisions:
         result = AllDecisions(**fields)

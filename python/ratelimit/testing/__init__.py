@@ -131,8 +131,8 @@ def route_limits(app: object = None) -> "dict[str, list[RateLimit]]":
         app: A Flask, FastAPI or Starlette application. Leave it out for the current Django project.
 
     Returns:
-        For each method and path, such as `"POST /login"`, its limits, outermost first. HEAD beside GET and automatic
-        OPTIONS are left out. A view that takes all methods is listed for GET, POST, PUT, PATCH and DELETE.
+        For each method and path, such as `"POST /login"`, its limits, outermost first. Automatic OPTIONS is left out,
+        as is HEAD if it equals GET. A view that takes all methods is listed for GET, POST, PUT, PATCH and DELETE.
 
     Raises:
         TypeError: `app` is none of these.

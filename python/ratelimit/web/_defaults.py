@@ -4,6 +4,8 @@ from collections.abc import Coroutine
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from .._concurrency import Concurrency
+from .._handle import Handle
+from ._early_ends import preview
 from ._report import report_once
 from ._request import Request
 from .exchange import Denial, Exchange
@@ -43,10 +45,15 @@ async def stand_back(default: "RateLimit", request: Request, exchange: Exchange)
     if exchange.declined and are_all_declined(request, exchange):
         return await default._apply(request, exchange)
     if not (exchange.is_preview or (exchange.reached and is_any_reached(request, exchange))):
-        early_ends = default._early_ends
-        if early_ends.may_deny(route.name) and (denial := await early_ends.deny(rule, request, exchange)):
-            return denial
-        exchange.replaced += ((default, request),)
+        previewed = None
+        if default._early_ends.is_watched(route.name):
+            previewed = await preview(rule, request, is_ahead=True)
+            if denial := await default._early_ends.deny(previewed.previewed, request, exchange):
+                return denial
+        # A blueprint's limit replaces the application's for early ends too.
+        if default._override_defaults and isinstance(rule.limit, Handle):
+            take_over(default, exchange)
+        exchange.replaced += ((default, request, previewed),)
     rule.reserve_names(exchange)
     return None
 
@@ -72,7 +79,7 @@ async def override_by_plan(limit: "RateLimit", request: Request, exchange: Excha
     exchange.declined += (limit,)
     # Innermost first, because a blueprint's limit replaces the application's in turn.
     for replaced in reversed(exchange.replaced):
-        default, of_default = replaced
+        default, of_default, _ = replaced
         if denial is None and replaced in exchange.replaced and are_all_declined(of_default, exchange):
             exchange.replaced = tuple(other for other in exchange.replaced if other is not replaced)
             default._rule.release_names(exchange)
@@ -83,9 +90,9 @@ async def override_by_plan(limit: "RateLimit", request: Request, exchange: Excha
 def take_over(limit: "RateLimit", exchange: Exchange) -> None:
     """Dismisses the defaults that have stood back for this limit."""
     replaced, exchange.replaced = exchange.replaced, ()
-    for default, request in replaced:
+    for default, request, previewed in replaced:
         if limit not in request.route().overriding:
-            exchange.replaced += ((default, request),)
+            exchange.replaced += ((default, request, previewed),)
 
 
 def is_any_reached(request: Request, exchange: Exchange) -> bool:

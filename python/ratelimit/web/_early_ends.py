@@ -6,7 +6,6 @@ keys are used up, so that all other requests need no further call to the store.
 
 import math
 from collections import OrderedDict
-from contextlib import suppress
 from time import monotonic
 from typing import Any
 
@@ -21,9 +20,16 @@ from ._rule import Rule
 from .exchange import Check, Denial, Exchange
 
 KEY_PREFIX = "unreached"
+WATCH_S = 3600
+"""How long after an early end the default's functions are called ahead of each request on that route."""
+
 NOT_COUNTED = (
-    'not_counted: a request ended before the limit that replaces "{}", and is not counted, because a function of that '
-    "default raised {}. Let it work on every route and without the body, or write overridable=False"
+    'not_counted: requests that end before the limit which replaces "{}" are not counted, because {}. Let that default '
+    "find a key on every route, or write overridable=False"
+)
+SUCCESS_COUNTED = (
+    "not_attached: requests to {} succeed without reaching its limit, and a client has used up the default with them. "
+    "Move the limit outwards, give it methods, or give the default refund_if"
 )
 
 
@@ -32,78 +38,98 @@ class EarlyEnds:
 
     def __init__(self) -> None:
         self._routes: dict[str, float] = {}
-        """For each route, the monotonic time at which its last denial ends."""
+        """For each route, the monotonic time until which it is watched."""
         self._keys: OrderedDict[int, float] = OrderedDict()
-        """The same for the hash of each key. The limiter confirms a denial, so a collision is harmless."""
+        """When the denial of each key ends, by its hash. The limiter confirms a denial, so a collision is harmless."""
 
-    async def count(self, default: Rule, request: Request, status: int) -> None:
-        """Counts a request that has ended early. An error must not discard its response."""
-        try:
-            check = await check_of(default, request)
-            if check is None:
-                return
-            if check.rule.refund_if and await should_refund(check.rule.refund_if, status, request.can_wait):
-                return
-            # The request was served, so it counts even above the limit.
-            charged = await call(check, "charge", request.can_wait)
-            if not charged or charged.remaining < check.cost:
-                self._remember(request.route().name, check, await call(check, "peek", request.can_wait))
-        except Exception as error:
-            report_once(NOT_COUNTED.format(default.name, type(error).__name__), error)
-
-    def may_deny(self, route: str) -> bool:
-        """Returns whether any key is used up on a route."""
+    def is_watched(self, route: str) -> bool:
+        """Returns whether requests on a route need `preview` and `deny` before they go on."""
         return route in self._routes and monotonic() < self._routes[route]
 
-    async def deny(self, default: Rule, request: Request, exchange: Exchange) -> Denial | None:
+    async def deny(self, check: Check | None, request: Request, exchange: Exchange) -> Denial | None:
         """Returns the denial if the request's key is used up on its route."""
-        try:
-            check = await check_of(default, request)
-            if check is None or self._keys.get(hash(check.key), 0) <= monotonic():
-                return None
-        except Exception:
-            # The default does not apply to this request, so it must not fail it. `count` reports the error.
+        if check is None or self._keys.get(hash(check.key), 0) <= monotonic() or await is_skipped(request):
             return None
-        decision = await call(check, "peek", request.can_wait)
-        self._remember(request.route().name, check, decision)
+        decision = await self._look_up(check, request)
         if decision:
             return None
         return await check.rule.deny(request, exchange, (check.terms, decision), check.key)
 
-    def _remember(self, route: str, check: Check, decision: Decision) -> None:
-        self._keys.pop(hash(check.key), None)
-        if decision:
+    async def count(self, default: Rule, request: Request, previewed: Exchange | None, status: int) -> None:
+        """Counts a request that has ended early. An error must not discard its response."""
+        if default.has_functions():
+            # Now they may give another key than `deny` would get, or miss the body. So call them ahead from now on.
+            self._watch(request, monotonic() + WATCH_S)
+        if previewed is None:
+            previewed = await preview(default, request, is_ahead=False)
+        if await is_skipped(request):
             return
+        if previewed.denial is not None:
+            report_once(NOT_COUNTED.format(default.name, "they have no key"))
+        try:
+            if previewed.previewed is not None:
+                await self._charge(previewed.previewed, request, status)
+        except Exception as error:
+            report_once(NOT_COUNTED.format(default.name, f"its limiter raised {type(error).__name__}"), error)
+
+    async def _charge(self, check: Check, request: Request, status: int) -> None:
+        if check.rule.refund_if and await should_refund(check.rule.refund_if, status, request.can_wait):
+            return
+        # The request was served, so it counts even above the limit.
+        charged = await call(check, "charge", request.can_wait)
+        if charged and charged.remaining >= check.cost:
+            return
+        if not await self._look_up(check, request) and status < 300:
+            report_once(SUCCESS_COUNTED.format(request.route().pattern))
+
+    async def _look_up(self, check: Check, request: Request) -> Decision:
+        """Returns whether a key has permits left, and remembers it if it has none."""
+        decision = await call(check, "peek", request.can_wait)
+        if decision:
+            self._keys.pop(hash(check.key), None)
+            return decision
         until = math.inf if decision.retry_after is None else monotonic() + decision.retry_after
         self._keys[hash(check.key)] = until
-        self._routes[route] = max(until, self._routes.get(route, 0))
+        self._watch(request, until)
         # A forgotten key is denied again after one more early end.
         if len(self._keys) > DEFAULT_MAX_IDENTITIES:
             self._keys.popitem(last=False)
+        return decision
+
+    def _watch(self, request: Request, until: float) -> None:
+        route = request.route().name
+        self._routes[route] = max(until, self._routes.get(route, 0))
 
 
-async def check_of(default: Rule, request: Request) -> Check | None:
-    """Returns the default's check with the key for early ends, or None if the request is free."""
-    route = request.route()
-    if all([await is_skipped(limit._rule, request) for limit in route.overriding]):
-        return None
-    preview = Exchange()
-    preview.is_preview = True
-    await default.decide(request, preview, ())
-    check = preview.previewed
-    if check is None:
-        return None
-    parts: tuple[Any, ...] = check.key if isinstance(check.key, tuple) else (check.key,)
-    if not check.rule.per_route:
-        parts = (route.name, *parts)
-    return check._replace(key=snapshot((KEY_PREFIX, *parts)))
+async def preview(default: Rule, request: Request, is_ahead: bool) -> Exchange:
+    """Returns an exchange whose `previewed` is the default's check with the key for early ends, if it has one."""
+    exchange = Exchange()
+    exchange.is_preview = True
+    try:
+        await default.decide(request, exchange, ())
+        if (check := exchange.previewed) is not None:
+            parts: tuple[Any, ...] = check.key if isinstance(check.key, tuple) else (check.key,)
+            if not check.rule.per_route:
+                parts = (request.route().name, *parts)
+            key = snapshot((KEY_PREFIX, *parts))
+            # Raises here for a key such as a list.
+            hash(key)
+            exchange.previewed = Check(check.rule, check.limiter, check.terms, key, check.cost)
+    except Exception as error:
+        # The default does not apply to this route, so it must not fail the request.
+        exchange.previewed = None
+        if is_ahead:
+            report_once(NOT_COUNTED.format(default.name, f"one of its functions raised {type(error).__name__}"), error)
+    return exchange
 
 
-async def is_skipped(own: Rule, request: Request) -> bool:
-    # The function may need the user of an authentication that has not succeeded.
-    with suppress(Exception):
-        return await own.skips(request)
-    return False
+async def is_skipped(request: Request) -> bool:
+    """Returns whether all limits that replace the default would skip the request."""
+    try:
+        return all([await limit._rule.skips(request) for limit in request.route().overriding])
+    except Exception:
+        # The function may need the user of an authentication that has not succeeded.
+        return False
 
 
 async def call(check: Check, method: str, can_wait: bool) -> Decision:

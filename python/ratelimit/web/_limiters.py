@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterable
 from typing import Any, TypeAlias
+from weakref import WeakSet
 
 from .._concurrency import Concurrency
 from .._handle import Handle
@@ -22,6 +23,7 @@ RATE_OPTIONS = ("cost", "refund_if", "lockout_ms")
 
 in_use = InUse()
 """The limiters of every `RateLimit`, so that `ratelimit.testing` can clear them."""
+idle: "WeakSet[object]" = WeakSet()
 
 
 class Limiters:
@@ -83,15 +85,23 @@ class IdleLimiters(Limiters):
     def make(self, policies: Policies, suffix: str = "") -> AnyLimiter:
         # The first limiter of a name sets `max_identities` for good, so this one must not have the real name.
         name = f"{self._name}{suffix} (off)"
-        return Handle.__new__(SharedLimiter, shared(policies, name=name, **self._in_memory())._disabled(), {})
+        limiter = Handle.__new__(SharedLimiter, shared(policies, name=name, **self._in_memory())._disabled(), {})
+        idle.add(limiter)
+        return limiter
 
     def make_concurrency(self, limit: int) -> Concurrency:
         jobs = Concurrency(limit, name=f"{self._name} (off)", **self._in_memory())
         jobs._places = jobs._places.disabled()
+        idle.add(jobs)
         return jobs
 
     def _in_memory(self) -> dict[str, Any]:
         return {**self.options, "store": "memory://"}
+
+
+def is_idle(limiter: AnyLimiter | Concurrency) -> bool:
+    """Returns whether a limiter or view belongs to a group that is disabled or not open, and so allows everything."""
+    return (limiter._original or limiter) in idle
 
 
 def only_counts(limiter: AnyLimiter | Concurrency) -> bool:

@@ -6,6 +6,8 @@ from typing import NamedTuple
 from .._concurrency import Concurrency
 from ._defaults import effect_of
 from ._function import Callback
+from ._limiters import is_idle
+from ._pending import opened
 from ._request import EnvironRequest
 from .limit import RateLimit
 from .routes import Route
@@ -52,24 +54,32 @@ def listed(method: str, path: str, on_the_way: Iterable[Placed]) -> Listed:
     limits = []
     for placed in on_the_way:
         limit = placed.limit
-        if limit._is_active() and effect_of(limit, ListedRequest(method, placed), placed.is_default) == "applies":
+        if is_on(limit) and effect_of(limit, ListedRequest(method, placed), placed.is_default) == "applies":
             limits.append(limit)
     return Listed(method, path, limits)
 
 
+def is_on(limit: RateLimit) -> bool:
+    if not limit._is_active():
+        return False
+    limiter = limit._rule.limit
+    return isinstance(limiter, Callback) or not is_idle(opened(limiter))
+
+
 def listed_methods(methods: Collection[str]) -> list[str]:
-    """Sorts methods, and leaves out HEAD beside GET, whose limits it has."""
     others = set(methods) - {*COMMON_METHODS}
-    if "GET" in methods:
-        others.discard("HEAD")
     return [method for method in COMMON_METHODS if method in methods] + sorted(others)
 
 
 def unshadowed(routes: Iterable[Listed]) -> dict[str, Listed]:
-    """Returns the routes by method and path. Of equal ones, the first gets the requests."""
+    """Returns the routes by method and path: the first of equal ones, and HEAD only if it differs from GET."""
     found: dict[str, Listed] = {}
     for route in routes:
         found.setdefault(f"{route.method} {route.path}", route)
+    for name, route in list(found.items()):
+        get = found.get(f"GET {route.path}")
+        if route.method == "HEAD" and get and get.limits == route.limits:
+            del found[name]
     return found
 
 

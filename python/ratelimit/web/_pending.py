@@ -1,6 +1,7 @@
 """Limiters that a `Limits` group hands out before it is configured. They take its configuration at first use.
 
 At that moment a pending limiter takes over the state and the class of the real one, so it costs nothing afterwards.
+While its group is disabled it stays pending, or it would allow everything for good.
 """
 
 import weakref
@@ -11,6 +12,7 @@ from .._concurrency import Concurrency
 from .._handle import Handle, Stats
 from .._ratelimit import _Handle
 from .._shared import SharedLimiter
+from ._limiters import is_idle
 
 T = TypeVar("T")
 
@@ -26,7 +28,7 @@ def pending_limiter(find: Callable[[bool], T]) -> T:
         pending = object.__new__(PendingConcurrency)
     else:
         # The garbage collector cannot see a cycle through the native handle.
-        pending = Handle.__new__(PendingLimiter, _Handle._deferred(lambda: bind(reference())), {})
+        pending = Handle.__new__(PendingLimiter, _Handle._deferred(lambda: real_of(reference())), {})
         reference = weakref.ref(pending)
     pending._find = find
     return cast(T, pending)
@@ -37,49 +39,51 @@ def is_pending(limiter: object) -> bool:
 
 
 def current(limiter: T, is_use: bool = False) -> T:
-    """Returns a limiter that is not pending: this one, or unless `is_use` the one that it would become now."""
+    """Returns a limiter that is not pending: this one, or the one that it stands for at the moment."""
     find = vars(limiter).get("_find") if is_pending(limiter) else None
     if find is None:
         return limiter
-    if not is_use:
-        return cast(T, find(False))
-    bind(limiter)
-    return limiter
+    real: T = real_of(limiter) if is_use else find(False)
+    return real if is_pending(limiter) else limiter
 
 
-def bind(pending: Any) -> Any:
-    """Turns a pending limiter into the real one, and returns that. Threads that race here agree on it."""
+def real_of(pending: Any) -> Any:
+    """Returns the real limiter, and turns the pending one into it unless it is idle. Racing threads agree on it."""
     state = vars(pending)
     if find := state.get("_find"):
+        real = find(True)
+        if is_idle(real):
+            return real
         # The reference lets the group warn if a later configuration outdates the limiter.
-        real = state.setdefault("_real", find(True))
+        real = state.setdefault("_real", real)
         state.update({**vars(real), "_real": real})
         pending.__class__ = type(real)
         state.pop("_find", None)
     return state["_real"]
 
 
-class Binding:
-    """An attribute that only the real limiter has. Reading it is a use."""
+def opened(limiter: T) -> T:
+    """Returns the limiter of the opened group, without turning a pending one into it."""
+    find = vars(limiter).get("_find") if is_pending(limiter) else None
+    return cast(T, find(True)) if find else limiter
 
-    def __set_name__(self, owner: type, name: str) -> None:
+
+class Binding:
+    """An attribute of the real limiter. Reading it is a use."""
+
+    def __init__(self, name: str) -> None:
         self._name = name
 
     def __get__(self, pending: object, owner: type | None = None) -> Any:
-        return self if pending is None else getattr(bind(pending), self._name)
-
-
-def binding() -> Any:
-    return Binding()
+        return self if pending is None else getattr(real_of(pending), self._name)
 
 
 class PendingLimiter(SharedLimiter):
     """Creating a view, printing it and collecting its metrics are no use."""
 
-    _function = binding()
-    _clients = binding()
-    _original = binding()
-    _opened_with = binding()
+    @property
+    def name(self) -> str:
+        return opened(self).name
 
     @property
     def policies(self) -> Any:
@@ -98,6 +102,10 @@ class PendingLimiter(SharedLimiter):
     def _cluster_status(self) -> Any:
         return current(self)._cluster_status()
 
+    @property
+    def _stand_in(self) -> Handle:  # type: ignore[override]
+        return current(self, is_use=True)
+
     def __repr__(self) -> str:
         return repr(current(self))
 
@@ -108,15 +116,9 @@ class PendingLimiter(SharedLimiter):
 class PendingConcurrency(Concurrency):
     """The same for a concurrency limit."""
 
-    _places = binding()
-    _wide = binding()
-    _clients = binding()
-    _lease = binding()
-    _name = binding()
-    _original = binding()
-    _has_store = binding()
-    _is_shared = binding()
-    _fails_open = binding()
+    @property
+    def name(self) -> str | None:
+        return opened(self).name
 
     @property
     def limit(self) -> int:
@@ -133,3 +135,11 @@ class PendingConcurrency(Concurrency):
 
     def __repr__(self) -> str:
         return repr(current(self))
+
+
+# The native methods are among them, because the native handle can be opened only once.
+for attribute in (*vars(_Handle), "_function", "_clients", "_original", "_opened_with"):
+    if not attribute.startswith("__") and attribute not in vars(PendingLimiter):
+        setattr(PendingLimiter, attribute, Binding(attribute))
+for attribute in ("_places", "_wide", "_clients", "_lease", "_original", "_has_store", "_is_shared", "_fails_open"):
+    setattr(PendingConcurrency, attribute, Binding(attribute))

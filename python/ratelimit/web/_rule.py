@@ -86,7 +86,9 @@ class Rule:
             return await self.bypass(exchange)
         attached = self._attached
         if attached is None and not isinstance(self.limit, Callback):
-            attached = self._attached = self._attach(self.limit)
+            attached = self._attach(current(self.limit, is_use=True))
+            if attached[0] is self.limit:
+                self._attached = attached
         if attached is None:
             chosen = await cast(Callback, self.limit).call(request.can_wait, request.given())
             plan = self._read_plan(chosen, request.method)
@@ -150,6 +152,10 @@ class Rule:
             return None
         charge.state = "closed"
         return await self.deny(request, exchange, (terms, decision), key)
+
+    def has_functions(self) -> bool:
+        """Returns whether the application's functions determine how a request is counted."""
+        return self.has_plans or self.key.is_awaited or bool(self._skips) or isinstance(self._cost, Callback)
 
     async def skips(self, request: Request) -> bool:
         for skip in self._skips:
@@ -317,7 +323,7 @@ class Rule:
                 text, self._attach(self.limiters.of_plan(text))
             )
         if isinstance(chosen, (Limiter, SharedLimiter, Concurrency)):
-            return self._read_limiter(chosen)
+            return self._read_limiter(current(chosen, is_use=True))
         if not isinstance(getattr(chosen, "_rule", None), Rule):
             raise TypeError(f"limit returned {type(chosen).__name__}, must return text, a Limiter, a RateLimit or None")
         if not chosen._applies_to(method):

@@ -142,15 +142,6 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         return None
 
 
-def throttle_class_of(limit: RateLimit) -> type[RateLimitThrottle]:
-    """Implements `RateLimit.drf`."""
-
-    class Throttle(RateLimitThrottle):
-        _limit = limit
-
-    return Throttle
-
-
 def are_default_throttles(throttles: object) -> bool:
     # After `override_settings` the setting is a new list, and views keep the one that `APIView` has read.
     return throttles is api_settings.DEFAULT_THROTTLE_CLASSES or throttles is api_view().throttle_classes

@@ -102,8 +102,8 @@ class Exchange(Charges):
     withdrawn: tuple[Withdrawn, ...] = ()
     has_default = False
     """Whether an overridable application-wide limit applies."""
-    replaced: "tuple[tuple[RateLimit, Request], ...]" = ()
-    """The default limits that have stood back for a limit which the request has not reached yet."""
+    replaced: "tuple[tuple[RateLimit, Request, Exchange | None], ...]" = ()
+    """The default limits that have stood back for a limit which the request has not reached, each with its preview."""
     declined: tuple[object, ...] = ()
     """The limits that were expected to replace the defaults, but have selected a concurrency limit."""
     selected: object = None
@@ -166,9 +166,9 @@ class Exchange(Charges):
         """Counts a request that has not reached the limit which replaces its defaults. A denied one costs nothing."""
         replaced, self.replaced = self.replaced, ()
         if self.denial is None:
-            for default, request in replaced:
+            for default, request, previewed in replaced:
                 request.end(can_wait)
-                await default._early_ends.count(default._rule, request, status)
+                await default._early_ends.count(default._rule, request, previewed, status)
 
     def finalize(self) -> list[HeaderPair]:
         """Records that the response has started, and returns its rate limit headers."""

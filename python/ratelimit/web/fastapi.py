@@ -25,6 +25,10 @@ MISSING_MIDDLEWARE = (
     "missing_middleware: limits on single routes hold, but clients get no RateLimit fields and refund_if is not asked. "
     "Write app.add_middleware(RateLimitMiddleware)"
 )
+EARLY_ENDS_UNSEEN = (
+    "not_counted: requests that end before the limit which replaces a router's default are not counted. "
+    "Write app.add_middleware(RateLimitMiddleware)"
+)
 
 
 class AnsweredRequest(RateLimited):
@@ -103,6 +107,8 @@ def dependency_of(limit: RateLimit) -> Callable[[], Any]:
         request = AsgiRequest(scope, given)
         as_default = limit._rule.per_route and is_default(request.route(), scope.get("endpoint"), scope.get("router"))
         denial = await limit.decide(request, exchange, as_default)
+        if exchange.replaced and not exchange.has_sender:
+            report_once(EARLY_ENDS_UNSEEN)
         if denial is not None:
             denial = with_handler(denial, scope)
             handlers = scope.get(HANDLERS, ({},))[0]

@@ -1,9 +1,8 @@
 """`RateLimit`: a limit for HTTP requests, and the methods that attach it to each framework."""
 
-import sys
 from collections.abc import Awaitable, Callable, Coroutine
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec, TypeAlias, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, overload
 
 from .._concurrency import Concurrency
 from .._limiter import Limiter
@@ -17,6 +16,7 @@ from ._request import Request
 from ._rule import Rule, rule_of
 from ._settling import check_true_cost
 from ._targets import check_target
+from ._throttle import throttle_class_of
 from .exchange import Denial, Exchange, exchange_of
 from .options import Options, check_options
 from .routes import Marks, mark
@@ -111,8 +111,6 @@ class RateLimit:
         Traceback (most recent call last):
         ValueError: ...
     """
-
-    _throttle: "type[RateLimitThrottle] | None" = None
 
     def __init__(
         self,
@@ -306,27 +304,11 @@ class RateLimit:
 
         return limit_target(self, view)
 
-    @property
+    @cached_property
     def drf(self) -> "type[RateLimitThrottle]":
-        """This limit as a throttle class of Django REST framework: `throttle_classes = [limit.drf]`.
-
-        It can be subclassed, except in a module that settings.py imports.
-        """
-        conf = sys.modules.get("django.conf")
-        if conf is None or not conf.settings.configured:
-            # REST framework reads the settings when it is imported, and would keep those of an unfinished settings.py.
-            return cast("type[RateLimitThrottle]", self._create_throttle)
-        return self._throttle_class()
-
-    def _throttle_class(self) -> "type[RateLimitThrottle]":
-        from .drf import throttle_class_of
-
-        if self._throttle is None:
-            self._throttle = throttle_class_of(self)
-        return self._throttle
-
-    def _create_throttle(self, *wrong: NoReturn) -> "RateLimitThrottle":
-        return self._throttle_class()(*wrong)
+        """This limit as a throttle class of Django REST framework: `throttle_classes = [limit.drf]`."""
+        throttle: type[RateLimitThrottle] = throttle_class_of(self)
+        return throttle
 
     def need_plain_functions(self, where: str) -> None:
         """Raises a TypeError if this limit has an async callback or store. The framework integrations call this.

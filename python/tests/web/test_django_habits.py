@@ -1,6 +1,6 @@
 """What Django's users expect: dotted paths in settings, throttle classes, and password checks that return None."""
 
-from typing import Any, Optional
+from typing import Any, Optional, TypeVar
 
 import pytest
 from django.core.exceptions import ImproperlyConfigured
@@ -13,7 +13,7 @@ from rest_framework.test import APIRequestFactory
 from rest_framework.throttling import BaseThrottle
 from rest_framework.views import APIView
 
-from ratelimit.web import RateLimit
+from ratelimit.web import RateLimit, RateLimited
 
 URLS = [path("", lambda request: HttpResponse())]
 SITE = RateLimit("sliding 3/day")
@@ -60,15 +60,16 @@ def test_a_throttle_that_is_named_before_the_settings_does_not_read_them():
     program = """
         from django.conf import settings
         from ratelimit.web import RateLimit
-        throttle = RateLimit("1/day").drf
+        class Throttle(RateLimit("1/day").drf): ...
         settings.configure(REST_FRAMEWORK={"NUM_PROXIES": 2})
         from rest_framework.settings import api_settings
-        print(throttle().wait(), api_settings.NUM_PROXIES)
+        print(Throttle().wait(), api_settings.NUM_PROXIES)
     """
     assert said(program) == "None 2\n"
 
 
 DATA = [str | None, Optional[dict[str, Any]], "str | None", "User | None", Optional["User"], None, str]  # noqa: F821, UP045
+DATA += [TypeVar("T", bound=str) | None, "tuple[User, dict[str, Any]] | None"]
 RESPONSES = [HttpResponse | None, "Page | None", "JsonResponse | None", Any | None, Page]
 
 
@@ -82,6 +83,16 @@ def test_the_first_denial_is_raised_if_the_annotation_names_no_response(annotati
     limited = RateLimit("0/day").django(decorate[below](find_user))
     with django_site("wsgi", [path("", lambda request: HttpResponse(limited(request) is not None))]) as app:
         assert call(app).status == (429 if annotation in DATA else 200)
+
+
+def test_a_view_is_known_by_its_route_and_a_check_without_one():
+    def find(request): ...
+
+    find.__annotations__["return"] = "Later | None"
+    with pytest.raises(RateLimited):
+        RateLimit("0/day").django(sensitive_variables()(find))(APIRequestFactory().get("/"))
+    with django_site("wsgi", [path("", RateLimit("0/day").django(find))], MIDDLEWARE=[]) as app:
+        assert call(app).status == 429
 
 
 def test_the_warning_names_the_danger_of_a_missing_annotation(caplog):

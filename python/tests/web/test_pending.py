@@ -49,6 +49,9 @@ def test_a_limiter_counts_in_the_later_store(use, source, is_url, redis, client,
         take = USES[use](mail)
         assert (POLICY in repr(mail), mail.stats().allowed, len(mail.policies)) == (True, 0, 1)
         limits.configure(enabled=False)
+        take()
+        limits.configure()
+        assert mail.name == "mail"
         limits.configure(store=redis.url if is_url else redis_through(client.execute_command), prefix=prefix)
         take()
     assert shared(POLICY, name=f"{prefix}.mail", store=redis.url).remaining(KEY) == 4
@@ -64,6 +67,9 @@ def test_a_concurrency_limit_holds_its_places_in_the_later_store(redis, caplog):
         jobs = limits.concurrency(1, name=name)
         limit, wider = limits.limit(jobs, name="jobs"), jobs.with_limit(2).hold(KEY)
         limit.need_plain_functions("Flask")
+        limits.configure(enabled=False)
+        with jobs.hold(KEY), jobs.hold(KEY), wider:
+            assert through(RateLimit(jobs))().status == 200
         limits.configure(store=redis.url)
         with Concurrency(1, name=name, store=redis.url).hold(KEY):
             assert through(limit)().status == 429

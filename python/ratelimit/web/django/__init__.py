@@ -133,7 +133,7 @@ class DecoratedRequest(DjangoRequest):
                 respond(request, error) if type(error) is DeniedView else handle(error)
             )
             return DeniedView(denial)
-        if self.results.are_responses is False:
+        if self.results.are_responses is False or self.results.promise != "unknown":
             warn_of_helper(self.results)
         return AnsweredRequest(denial)
 
@@ -284,7 +284,7 @@ async def handle_request(
                 response, exchange.denial = response_of(raised.denial), raised.denial
             except Exception:
                 if decorated and decorated.results.are_responses is None and not decorated.returns_responses():
-                    decorated.results.may_be_check = True
+                    decorated.results.has_raised = True
                 raise
             finally:
                 if not is_default:

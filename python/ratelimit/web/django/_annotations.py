@@ -2,14 +2,17 @@
 
 import re
 from types import SimpleNamespace, UnionType
-from typing import Any, Literal, TypeAlias, Union, get_args, get_origin, get_type_hints
+from typing import Any, Literal, TypeAlias, TypeVar, Union, get_args, get_origin, get_type_hints
 
 from django.http import HttpResponseBase
 
-Promise: TypeAlias = Literal["check", "data", "unknown"]
-"""`check` is `bool` or an optional type such as `User | None`, and `data` any other type that is no response."""
+Promise: TypeAlias = Literal["check", "probable check", "data", "unknown"]
+"""`check` is `bool` or an optional type such as `User | None`, and `data` any other type that is no response. A check
+is only `probable` if its annotation cannot be resolved.
+"""
 
 MAY_BE_RESPONSE = re.compile(r"Response|Redirect|\b(Any|object)\b")
+TYPE_ARGUMENTS = re.compile(r"(?<!Optional)(?<!Union)\[[^\[\]]*\]")
 
 
 def promise_of(annotation: object, names: dict[str, Any]) -> Promise:
@@ -19,9 +22,11 @@ def promise_of(annotation: object, names: dict[str, Any]) -> Promise:
     except Exception:
         # The type is defined later, or imported only for type checkers.
         text = str(annotation)
+        while TYPE_ARGUMENTS.search(text):
+            text = TYPE_ARGUMENTS.sub("", text)
         if MAY_BE_RESPONSE.search(text):
             return "unknown"
-        return "check" if re.search(r"\b(None|NoneType|Optional)\b", text) else "data"
+        return "probable check" if re.search(r"\b(None|NoneType|Optional)\b", text) else "data"
     if may_be_response(hint):
         return "unknown"
     is_optional = get_origin(hint) in (Union, UnionType) and type(None) in get_args(hint)
@@ -32,12 +37,12 @@ def may_be_response(hint: Any) -> bool:
     # An alias from a `type` statement, or a `NewType`.
     if inner := getattr(hint, "__value__", None) or getattr(hint, "__supertype__", None):
         return may_be_response(inner)
+    if isinstance(hint, TypeVar):
+        return any(map(may_be_response, (hint.__bound__, *hint.__constraints__)))
     origin = get_origin(hint)
-    if origin is Literal:
-        return False
     if origin in (Union, UnionType):
         return any(map(may_be_response, get_args(hint)))
     kind = origin or hint
-    if kind in (Any, object) or not isinstance(kind, type):
+    if kind in (Any, object):
         return True
-    return issubclass(kind, HttpResponseBase) or hasattr(kind, "__await__")
+    return isinstance(kind, type) and (issubclass(kind, HttpResponseBase) or hasattr(kind, "__await__"))

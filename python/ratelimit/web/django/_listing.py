@@ -56,8 +56,10 @@ def placed_on(view: Any, method: str, path: str, site: list[RateLimit]) -> Itera
     around = limits_on(view)
     yield from (Placed(limit, route) for limit in around)
     throttles = throttles_of(view, view_class)
-    for limit in limits_among(throttles):
-        from ..drf import are_default_throttles
+    if limits := limits_among(throttles):
+        from ..drf import api_view, are_default_throttles
 
-        yield Placed(limit, route, is_default=are_default_throttles(throttles))
+        # A view that selects its throttles itself may never use these.
+        if all(getattr(view_class, name) is getattr(api_view(), name) for name in ("get_throttles", "check_throttles")):
+            yield from (Placed(limit, route, is_default=are_default_throttles(throttles)) for limit in limits)
     yield from (Placed(limit, route) for limit in limits_on(*marked) if limit not in around)

@@ -6,31 +6,27 @@ from typing import Any, NoReturn
 from weakref import WeakKeyDictionary
 
 from .._report import report_once
-from ._annotations import promise_of
+from ._annotations import Promise, promise_of
 from ._routes import Role, layers
 
 
 class Results:
     """What a function with `@limit.django` is known to return."""
 
-    __slots__ = ("are_responses", "has_returned_data", "is_annotated", "may_be_check", "name")
+    __slots__ = ("are_responses", "has_raised", "has_returned_data", "name", "promise")
 
     def __init__(self, function: Any) -> None:
         self.name = f"{function.__module__}.{getattr(function, '__qualname__', type(function).__name__)}"
         self.are_responses: bool | None = None
         """None while that is unknown, and False for good after a result that was not a response."""
-        self.has_returned_data = False
+        self.has_raised = self.has_returned_data = False
         annotations = getattr(function, "__annotations__", {})
-        promise = "unknown"
+        self.promise: Promise = "unknown"
         # `method_decorator` decorates `dispatch` anew for each request.
         if "return" in annotations and getattr(function, "__name__", "") != "dispatch":
-            promise = promise_of(annotations["return"], getattr(unwrap(function), "__globals__", {}))
-        self.is_annotated = promise != "unknown"
-        """Whether its annotation rules out a response."""
-        self.may_be_check = self.is_annotated
-        """Whether it has raised an exception before any result, or `is_annotated`."""
+            self.promise = promise_of(annotations["return"], getattr(unwrap(function), "__globals__", {}))
         # The annotations of a wrapper are those of the wrapped function, whose result it may convert.
-        if promise == "check" and not hasattr(function, "__wrapped__"):
+        if self.promise == "check" and not hasattr(function, "__wrapped__"):
             self.are_responses = False
 
     def record(self, is_response: bool) -> bool:
@@ -40,12 +36,13 @@ class Results:
 
     def raises_denials(self, role: Role, request: Any) -> bool:
         """Returns whether a denial must be raised, because the caller may take a returned one for a result."""
-        if self.are_responses is None:
-            # A check that raises for a wrong password may never have returned, and its caller ignores the result.
-            # Without a resolved URL, the caller is a test of a view.
-            is_routed = getattr(request, "resolver_match", None) is not None
-            return role is Role.OPERATION or (self.may_be_check and is_routed)
-        return not self.are_responses
+        if self.are_responses is not None:
+            return not self.are_responses
+        if role is Role.OPERATION or self.promise in ("check", "probable check"):
+            return True
+        # A check that raises for a wrong password may never have returned, and its caller ignores the result.
+        # Without a resolved URL, the caller is a test of a view.
+        return (self.has_raised or self.promise == "data") and getattr(request, "resolver_match", None) is not None
 
 
 def warn_of_helper(results: Results) -> None:
@@ -53,7 +50,7 @@ def warn_of_helper(results: Results) -> None:
         f"wrong_result: {results.name} has @limit.django but is not a view, so its denials are raised as RateLimited. "
         "Put the limit on the view, or use limiter.guard(key) in the function"
     )
-    if not results.is_annotated:
+    if results.promise == "unknown":
         warning += (
             ". Without a return annotation such as `User | None`, its first denial after a restart is returned as a "
             "response, which passes a test like `is not None`: a wrong password would be accepted"

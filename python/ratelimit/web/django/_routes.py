@@ -78,13 +78,15 @@ def route_of(view: Any, method: str, name: str) -> Route:
 
 def throttles_of(view: Any, view_class: Any) -> Any:
     """Returns the `throttle_classes` of a view in REST framework."""
+    if not hasattr(view_class, "get_throttles"):
+        return ()
     return getattr(view, "initkwargs", {}).get("throttle_classes", getattr(view_class, "throttle_classes", ()))
 
 
 def limits_among(throttles: Any) -> list[RateLimit]:
     if not isinstance(throttles, (list, tuple)):
         return []
-    owners = [getattr(throttle, "_limit", None) or getattr(throttle, "__self__", None) for throttle in throttles]
+    owners = [getattr(throttle, "_limit", None) for throttle in throttles]
     return [owner for owner in owners if isinstance(owner, RateLimit)]
 
 

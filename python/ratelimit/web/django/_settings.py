@@ -30,14 +30,17 @@ class DjangoLimits(Limits):
 
     _advice = f'Set {DEFAULTS} = {{"store": ...}}'
 
-    def _read_setting(self, below: Collection[str] = ()) -> None:
+    def _read_setting(self, below: Collection[str] = (), only_once: bool = False) -> None:
         """Applies the setting. Only the sources in `below` win over it."""
         given = getattr(settings, DEFAULTS, {})
         if not isinstance(given, Mapping):
             raise ImproperlyConfigured(f'{DEFAULTS} is {type(given).__name__}, must be a dict such as {{"store": URL}}')
         try:
+            # Outside the lock: another thread may be importing the same module, and declaring a limit in it.
             given = with_imports(given)
             with self._lock:
+                if only_once and "settings" in self._layers:
+                    return
                 others = {name: layer for name, layer in self._layers.items() if name != "settings"}
                 newer = {name: others.pop(name) for name in below}
                 self._apply({**others, "settings": given, **newer}, is_open=True)
@@ -46,9 +49,8 @@ class DjangoLimits(Limits):
 
     def _open_if_configured(self) -> None:
         has_settings = settings.configured or ENVIRONMENT_VARIABLE in os.environ
-        with self._lock:
-            if "settings" not in self._layers and has_settings and hasattr(settings, DEFAULTS):
-                self._read_setting()
+        if "settings" not in self._layers and has_settings and hasattr(settings, DEFAULTS):
+            self._read_setting(only_once=True)
 
     def _set(self, source: str, options: Mapping[str, Any]) -> None:
         self._open_if_configured()

@@ -94,7 +94,9 @@ def placed_on(app: Flask, rule: Rule, method: str) -> Iterator[Placed]:
 def limits_of_view(view: Any, method: str) -> list[RateLimit]:
     view_class = getattr(view, "view_class", None)
     limits = limits_on(view, getattr(view_class, "dispatch_request", None), *parts_of_view(view, view_class, method))
-    # Flask-RESTful applies these for each request.
+    # Only a Resource of Flask-RESTful or Flask-RESTX applies `method_decorators`, and does so for each request.
+    if not hasattr(view_class, "representations"):
+        return limits
     decorators = getattr(view_class, "method_decorators", [])
     if isinstance(decorators, dict):
         decorators = decorators.get(method.lower(), [])

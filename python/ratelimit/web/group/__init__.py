@@ -231,8 +231,8 @@ class Limits:
     def _opened(self) -> "Configuration":
         """Returns the configuration, and opens the store if this is the group's first use."""
         if not self._configuration.is_open:
+            self._open_if_configured()
             with self._lock:
-                self._open_if_configured()
                 if not self._configuration.is_open:
                     self._set("first use", {})
                     if self.enabled:

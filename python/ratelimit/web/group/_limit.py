@@ -57,9 +57,12 @@ class GroupLimit(RateLimit):
         if self._rule.has_plans or self._configured is self._limit:
             return super().limiter
         with self._group._lock:
-            if not self._group._configuration.is_open and not is_pending(self._rule.limit):
-                self._rule.defer_to(pending_limiter(self._find_limiter))
-            return self._find_limiter(is_use=True) if self._rule.limit is self._configured else self._rule.limit
+            if self._rule.limit is not self._configured:
+                return self._rule.limit
+            if self._group._is_configured:
+                return self._find_limiter(is_use=True)
+            self._rule.defer_to(pending_limiter(self._find_limiter))
+            return self._rule.limit
 
     def _find_limiter(self, is_use: bool) -> Any:
         if is_use:

@@ -96,7 +96,8 @@ def test_the_key_is_denied_on_that_route_until_permits_return(make, per_route, m
         assert default.limiter.remaining("192.0.2.1") == 3
         manual_clock.advance(3_600_000)
         assert guesses(app) == 3
-        default.limiter.clear()
+        for route in ("api.a", "GET OPTIONS /a", "/a"):
+            default.limiter.reset(("unreached", route, "192.0.2.1"))
         assert guesses(app) == 3
 
 
@@ -159,11 +160,40 @@ def test_an_exception_counts():
     assert guesses(app) == 2
 
 
-def test_a_key_that_needs_the_consumed_body_warns_and_does_not_wait(caplog):
-    default = RateLimit("sliding 3/hour", key=lambda request: request.body())
+def test_after_the_first_early_end_the_key_is_read_ahead_of_the_request(caplog):
+    own = RateLimit("9/day", name="own", override_defaults=True)
+    by_body = fastapi_app(RateLimit("sliding 3/hour", key=lambda request: request.body()), own)
+    by_user = flask_app(RateLimit("sliding 3/hour", key=lambda: flask.g.get("user", "nobody")), own)
+    by_user.before_request(lambda: setattr(flask.g, "user", "ada"))
+    with warns(caplog):
+        assert (guesses(by_body, body=[b"ada"]), guesses(by_user)) == (4, 4)
+
+
+@pytest.mark.parametrize("key", [lambda: 1 / 0, lambda: 0.5, lambda: None])
+def test_a_default_that_finds_no_key_warns_and_fails_no_request(make, key, caplog):
+    app = make(RateLimit("sliding 3/hour", key=key, on_missing_key="deny"))
     with warns(caplog, "not_counted"):
-        assert guesses(fastapi_app(default, RateLimit("9/day", name="own", override_defaults=True))) == 8
-    assert "ClientDisconnect" in caplog.text
+        assert (guesses(app), passed(app, "/a", lines=TOKEN)) == (8, 6)
+
+
+def test_the_own_skip_is_not_called_early_for_other_clients(make):
+    calls = []
+    own = RateLimit("9/day", name="own", override_defaults=True, skip=lambda: calls.append(None))
+    app = make(RateLimit("sliding 3/hour"), own)
+    assert guesses(app) == 3
+    calls.clear()
+    assert (passed(app, "/a", lines=TOKEN, peer="192.0.2.2"), len(calls)) == (8, 8)
+
+
+def test_the_innermost_default_counts_and_successes_warn(caplog):
+    app, api = flask.Flask("app"), flask.Blueprint("api", "api")
+    RateLimit("sliding 2/hour").init_app(app)
+    RateLimit("sliding 5/hour", name="api", override_defaults=True).init_app(api)
+    api.before_request(lambda: "cached")
+    api.route("/")(RateLimit("99/day", name="own", override_defaults=True).flask(lambda: ""))
+    app.register_blueprint(api)
+    with warns(caplog, "not_attached"):
+        assert passed(app) == 5
 
 
 @pytest.mark.parametrize("kind", ["itself", "plan", "limit of a plan", "own option"])

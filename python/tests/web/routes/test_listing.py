@@ -11,9 +11,11 @@ from django.http import HttpResponse
 from django.urls import include, path
 from django.utils.decorators import method_decorator
 from django.views import View
-from interfaces import django_site
+from flask.views import MethodView
+from interfaces import django_site, passed
 from ninja import NinjaAPI
 from rest_framework.routers import SimpleRouter
+from rest_framework.views import APIView
 from rest_framework.viewsets import ViewSet
 from starlette.middleware import Middleware
 from starlette.routing import Route
@@ -119,6 +121,24 @@ def test_django():
     # Without the middleware, the setting has no effect.
     with django_site("wsgi", urls, RATELIMIT="1/day", MIDDLEWARE=[]):
         assert names()["GET /login"] == "class"
+
+
+def test_a_limit_that_the_framework_ignores_is_not_listed():
+    closed = RateLimit("0/day")
+    members = {"method_decorators": {"get": [closed.flask]}, "get": lambda self: ""}
+    app = flask.Flask("app", static_folder=None)
+    flask_restful.Api(app).add_resource(type("Items", (flask_restful.Resource,), members), "/resource")
+    app.add_url_rule("/view", view_func=type("Page", (MethodView,), members).as_view("view"))
+    app.route("/off")(RateLimit(Limits(enabled=False).shared("0/day", name="off")).flask(lambda: ""))
+    assert names(app) == {"GET /resource": "default", "HEAD /resource": "", "GET /view": "", "GET /off": ""}
+    assert [passed(app, *reversed(route.split())) for route in names(app)] == [0, 8, 8, 8]
+
+    members = {"throttle_classes": [closed.drf], "get": lambda self, request: HttpResponse()}
+    selecting = type("Items", (APIView,), {**members, "get_throttles": lambda self: []})
+    urls = [path("plain", type("Page", (View,), members).as_view()), path("selecting", selecting.as_view())]
+    with django_site("wsgi", urls) as site:
+        assert names() == {"GET /plain": "", "GET /selecting": ""}
+        assert passed(site, "/plain") == passed(site, "/selecting") == 8
 
 
 def test_another_object_is_an_error():
