@@ -9,7 +9,7 @@ from .._limiter import Limiter
 from .._shared import SharedLimiter
 from ._charges import warn_of_reset
 from ._defaults import effect_of, override, stand_back
-from ._early_ends import EarlyEnds
+from ._defaults.early_ends import EarlyEnds
 from ._function import Callback
 from ._limiters import Limiters, Policies
 from ._request import Request

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
-from .._early_ends import EarlyEnds
+from .._defaults.early_ends import EarlyEnds
 from .._pending import is_pending, pending_limiter
 from .._report import report_once
 from .._request import Request

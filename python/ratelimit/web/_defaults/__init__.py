@@ -3,16 +3,16 @@
 from collections.abc import Coroutine
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
-from .._concurrency import Concurrency
-from .._handle import Handle
-from ._early_ends import preview
-from ._report import report_once
-from ._request import Request
-from .exchange import Denial, Exchange
-from .routes import Marks
+from ..._concurrency import Concurrency
+from ..._handle import Handle
+from .._report import report_once
+from .._request import Request
+from ..exchange import Denial, Exchange
+from ..routes import Marks
+from .early_ends import preview
 
 if TYPE_CHECKING:
-    from .limit import RateLimit
+    from ..limit import RateLimit
 
 Effect: TypeAlias = Literal["applies", "off", "exempt", "replaced"]
 """`off` is for a disabled limit and other HTTP methods. `exempt` is for `@exempt` and static files with `per_route`."""

@@ -5,10 +5,10 @@ import math
 import time
 from urllib.parse import quote
 
-from .._ratelimit import Decision
-from ._charges import Charge
-from ._report import report_once
-from ._request import Request
+from ..._ratelimit import Decision
+from .._charges import Charge
+from .._report import report_once
+from .._request import Request
 
 logger = logging.getLogger("ratelimit")
 

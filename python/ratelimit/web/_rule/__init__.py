@@ -3,24 +3,24 @@
 from typing import Any, TypeAlias, cast
 from weakref import WeakKeyDictionary
 
-from .._concurrency import Concurrency
-from .._handle import Handle
-from .._limiter import Limiter
-from .._ratelimit import Decision, Policy, _denies_missing_key, _Terms
-from .._shared import SharedLimiter
-from .._store import is_async
-from ._charges import Charge, Entry
-from ._dry_run import DryRunLog, warn_of_shared_counters
-from ._function import Callback
-from ._limiters import RATE_OPTIONS, AnyLimiter, Limiters, has_async_client, in_use, only_counts
-from ._pending import current, is_pending
-from ._plan_warnings import check_chosen, check_failures_of, check_lockout, check_store_of
-from ._report import report_once, track_limiter
-from ._request import Request
-from ._workers import warn_of_workers
-from .exchange import Check, Denial, Exchange
-from .keys import by_ip, source_of
-from .options import Options, functions_of, methods_of, refunds_of
+from ..._concurrency import Concurrency
+from ..._handle import Handle
+from ..._limiter import Limiter
+from ..._ratelimit import Decision, Policy, _denies_missing_key, _Terms
+from ..._shared import SharedLimiter
+from ..._store import is_async
+from .._charges import Charge, Entry
+from .._function import Callback
+from .._limiters import RATE_OPTIONS, AnyLimiter, Limiters, has_async_client, in_use, only_counts
+from .._pending import current, is_pending
+from .._report import report_once, track_limiter
+from .._request import Request
+from .._workers import warn_of_workers
+from ..exchange import Check, Denial, Exchange
+from ..keys import by_ip, source_of
+from ..options import Options, functions_of, methods_of, refunds_of
+from .dry_run import DryRunLog, warn_of_shared_counters
+from .plan_warnings import check_chosen, check_failures_of, check_lockout, check_store_of
 
 AnyLimit: TypeAlias = AnyLimiter | Concurrency
 Attached: TypeAlias = tuple[AnyLimit, _Terms, bool]

@@ -9,15 +9,15 @@ from collections import OrderedDict
 from time import monotonic
 from typing import Any
 
-from .._all import snapshot
-from .._ratelimit import DEFAULT_MAX_IDENTITIES, Decision
-from .._shared import SharedLimiter
-from ._charges import should_refund
-from ._limiters import only_counts
-from ._report import report_once
-from ._request import Request
-from ._rule import Rule
-from .exchange import Check, Denial, Exchange
+from ..._all import snapshot
+from ..._ratelimit import DEFAULT_MAX_IDENTITIES, Decision
+from ..._shared import SharedLimiter
+from .._charges import should_refund
+from .._limiters import only_counts
+from .._report import report_once
+from .._request import Request
+from .._rule import Rule
+from ..exchange import Check, Denial, Exchange
 
 KEY_PREFIX = "unreached"
 WATCH_S = 3600

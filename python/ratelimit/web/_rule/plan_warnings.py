@@ -2,12 +2,12 @@
 
 from typing import TYPE_CHECKING
 
-from .._concurrency import Concurrency
-from ._function import Callback
-from ._report import report_once
+from ..._concurrency import Concurrency
+from .._function import Callback
+from .._report import report_once
 
 if TYPE_CHECKING:
-    from ._rule import AnyLimit, Rule
+    from . import AnyLimit, Rule
 
 
 def check_chosen(outer: "Rule", chosen: "Rule") -> None:
