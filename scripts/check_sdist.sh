@@ -6,7 +6,7 @@ trap 'rm -rf "$folder"' EXIT
 cd python
 "$BIN/maturin" sdist --out "$folder"
 tar -tzf "$folder"/*.tar.gz | cut -d/ -f2- >"$folder/names"
-for name in Cargo.lock LICENSE-MIT README.md ratelimit/py.typed ratelimit/usage-rules.md; do
+for name in Cargo.lock LICENSE-{APACHE,MIT,THIRD-PARTY} README.md ratelimit/py.typed ratelimit/usage-rules.md; do
   grep -qxF $name "$folder/names" || { echo "the source package has no $name" >&2; exit 1; }
 done
 "$PYTHON" -m venv "$folder/venv"

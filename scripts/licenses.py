@@ -51,6 +51,9 @@ PLACEHOLDER = "Copyright (c) <year> <copyright holders>"
 # For crates that are published without their MIT license: the lines of the LICENSE in their repository.
 COPYRIGHTS = {
     "https://github.com/napi-rs/napi-rs": "Copyright (c) 2020-present LongYinan\nCopyright (c) 2018 GitHub",
+    "https://github.com/plotters-rs/plotters": (
+        "Copyright (c) 2019-2022 Hao Hou\nCopyright (c) 2022-2025 The plotters-rs contributors"
+    ),
 }
 
 Json = dict[str, Any]
@@ -74,7 +77,9 @@ def report() -> list[Json]:
 
 
 def read(files: Iterable[Path]) -> list[str]:
-    return [file.read_text(encoding="utf-8") for file in sorted(files) if file.is_file()]
+    texts = [file.read_text(encoding="utf-8") for file in sorted(files) if file.is_file()]
+    # A symbolic link that was packed as a file contains only a path.
+    return [text for text in texts if not text.startswith("../")]
 
 
 def license_texts(crate: Json, found: Json) -> list[str]:
@@ -84,11 +89,12 @@ def license_texts(crate: Json, found: Json) -> list[str]:
     directory = Path(crate["manifest_path"]).parent
     if texts := read(file for file in directory.iterdir() if LICENSE_FILE.match(file.name)):
         return texts
-    if crate["repository"] in COPYRIGHTS and PLACEHOLDER in found["text"]:
-        return [found["text"].replace(PLACEHOLDER, COPYRIGHTS[crate["repository"]])]
+    repository = (crate["repository"] or crate["name"]).removesuffix(".git")
+    if repository in COPYRIGHTS and PLACEHOLDER in found["text"]:
+        return [found["text"].replace(PLACEHOLDER, COPYRIGHTS[repository])]
     if "Apache-2.0" in crate["license"].split(" OR "):
         return ["Used under the Apache License 2.0 in LICENSE-APACHE."]
-    sys.exit(f"{crate['name']} has no license file: add {crate['repository']} to COPYRIGHTS in scripts/licenses.py")
+    sys.exit(f"{crate['name']} has no license file: add {repository} to COPYRIGHTS in scripts/licenses.py")
 
 
 def attributions(crate: Json) -> list[str]:

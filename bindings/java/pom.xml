@@ -8,7 +8,10 @@
   <name>ratelimit</name>
   <description>Exact rate limits for any number of keys, in bounded memory</description>
   <licenses>
-    <license><name>MIT OR Apache-2.0</name></license>
+    <license>
+      <name>(MIT OR Apache-2.0) AND MPL-2.0</name>
+      <comments>The native library contains foca, which is under MPL-2.0. See META-INF/LICENSE-THIRD-PARTY.</comments>
+    </license>
   </licenses>
 
   <properties>
@@ -99,6 +102,11 @@
           <include>ratelimit.dll</include>
         </includes>
         <targetPath>${library.platform}</targetPath>
+      </resource>
+      <resource>
+        <directory>${project.basedir}/../..</directory>
+        <includes><include>LICENSE-*</include></includes>
+        <targetPath>META-INF</targetPath>
       </resource>
     </resources>
     <plugins>

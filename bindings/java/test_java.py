@@ -126,6 +126,11 @@ class JavaLibrary(unittest.TestCase):
         today = run("javap", "-public", "-constants", "-cp", JAR, *names)
         self.assertEqual(members(released) - members(today), set())
 
+    def test_the_jar_has_the_licenses(self) -> None:
+        with zipfile.ZipFile(JAR) as jar:
+            for name in ("LICENSE-APACHE", "LICENSE-MIT", "LICENSE-THIRD-PARTY"):
+                self.assertEqual(jar.read(f"META-INF/{name}"), (ROOT / name).read_bytes())
+
     def test_a_program_uses_the_installed_jar(self) -> None:
         folder = Path(tempfile.mkdtemp(prefix="ratelimit-java-"))
         self.addCleanup(shutil.rmtree, folder)

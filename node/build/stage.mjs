@@ -8,6 +8,8 @@ import { empty, manifest, node, root } from "./system.mjs";
 /** @typedef {{ platform: import("./platforms.mjs").Platform, library: string }} Addon */
 
 const LICENSES = manifest.files.filter((file) => file.startsWith("LICENSE"));
+/** Only the addon contains foca, which is under MPL-2.0. */
+const LICENSE_WITHOUT_ADDON = "MIT OR Apache-2.0";
 
 /**
  * Copies the code of the main package.
@@ -34,7 +36,7 @@ export function stagePackage(directory, parts) {
   // Only the repository builds itself, and keeps this package's pages in `node`.
   const { scripts, ...built } = { ...manifest, files: manifest.files.map((file) => file.replace("node/", "")) };
   const optionalDependencies = Object.fromEntries(PLATFORMS.map((each) => [addonPackage(each), manifest.version]));
-  writeManifest(directory, parts.addon === undefined ? { ...built, optionalDependencies } : built);
+  writeManifest(directory, parts.addon === undefined ? { ...built, license: LICENSE_WITHOUT_ADDON, optionalDependencies } : built);
 }
 
 /** @type {(directory: string, addon: Addon) => void} Writes the package of an addon. */

@@ -32,6 +32,9 @@ lib/{LINK}
 lib/{SONAME}
 lib/{FILE}
 lib/pkgconfig/ratelimit.pc
+share/doc/ratelimit/LICENSE-APACHE
+share/doc/ratelimit/LICENSE-MIT
+share/doc/ratelimit/LICENSE-THIRD-PARTY
 """.split()
 
 CMAKE = """

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the C library: headers, libraries, and what pkg-config and CMake read.
+# Installs the C library: headers, libraries, licenses, and what pkg-config and CMake read.
 #
 #     DESTDIR=... install.sh BUILT VERSION PREFIX
 #
@@ -7,7 +7,8 @@
 set -eu
 built=$1 version=$2 prefix=$3
 here=$(cd "$(dirname "$0")" && pwd)
-include=$here/../../../include
+checkout=$here/../../..
+include=$checkout/include
 abi=$(sed -n 's/^#define RATELIMIT_ABI_VERSION //p' "$include/ratelimit.h")
 
 case $prefix in
@@ -35,7 +36,8 @@ fill() {
   chmod 644 "$2/$1"
 }
 
-install -d "$root/include" "$root/lib/pkgconfig" "$root/lib/cmake/ratelimit"
+install -d "$root/include" "$root/lib/pkgconfig" "$root/lib/cmake/ratelimit" "$root/share/doc/ratelimit"
+install -m 644 "$checkout"/LICENSE-* "$root/share/doc/ratelimit"
 install -m 644 "$include/ratelimit.h" "$include/ratelimit.ffi.h" "$root/include"
 install -m 755 "$built/$link" "$root/lib/$file"
 ln -sf "$file" "$root/lib/$soname"

@@ -41,6 +41,16 @@ test("import and require, by name and by default, give the same classes", async 
   }
 });
 
+test("each archive has the notices, and declares MPL-2.0 if it contains the addon", async () => {
+  const notices = readFileSync(new URL("../../../LICENSE-THIRD-PARTY", import.meta.url), "utf8");
+  for (const [kind, archive] of Object.entries(archives)) {
+    const read = async (name) => (await run("tar", ["-xzOf", archive, `package/${name}`])).stdout;
+    assert.ok((await read("LICENSE-THIRD-PARTY")) === notices, kind);
+    const { license } = JSON.parse(await read("package.json"));
+    assert.equal(license, kind === "package" ? "MIT OR Apache-2.0" : "(MIT OR Apache-2.0) AND MPL-2.0");
+  }
+});
+
 test("an import does not make Node.js scan the bundle for exports", () => {
   const entry = new URL(import.meta.resolve("ratelimit-rs"));
   const scanned = readFileSync(new URL(/from "(.*)"/.exec(readFileSync(entry, "utf8"))[1], entry), "utf8");
