@@ -98,6 +98,9 @@ class InPostgres(ByUrl, Processes):
     def setUp(self):
         super().setUp()
         self.url = self.postgres(self.time)
+        # As before a deploy, the last release has created the tables. The process that does so logs a warning.
+        [creator] = self.join(OLDER)
+        creator.stop()
 
 
 class InFile(ByUrl, Processes):
