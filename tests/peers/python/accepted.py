@@ -1,6 +1,6 @@
 """Adjustments that several peers need. Each names its row of differences.md in brackets."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from counters import counters
@@ -52,3 +52,29 @@ class Overrides:
             yield
         finally:
             cls.is_suspended = False
+
+
+class EarlyEnds:
+    """[early ends] Separate counters under the policies of the peer's replaced limits. An empty key is free."""
+
+    def __init__(self, peer) -> None:
+        self.peer = peer
+        self.seen = set()
+
+    def is_used_up(self, limit, route: str, find_key: Callable[[], str | None]) -> bool:
+        key = find_key()
+        return bool(key) and not self.peer.limiter.test(limit.limit, "early", route, key, cost=limit.cost)
+
+    def prepare(self, limit, route: str, find_key: Callable[[], str | None]) -> Callable[..., None]:
+        """Returns the function to call if the request ends early."""
+        key_before = find_key()
+        limit_on_route = (limit.limit.multiples, route)
+
+        def count(is_refunded: bool = False) -> None:
+            # Until a route's first early end, we do not call the key function in advance.
+            key = key_before if limit_on_route in self.seen else find_key()
+            self.seen.add(limit_on_route)
+            if key and not is_refunded:
+                self.peer.limiter.hit(limit.limit, "early", route, key, cost=limit.cost)
+
+        return count

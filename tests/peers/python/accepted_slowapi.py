@@ -1,6 +1,6 @@
 """slowapi with the adjustments of differences.md. It still selects, keys and counts the limits itself."""
 
-from accepted import is_free_preflight
+from accepted import EarlyEnds, is_free_preflight
 from description import Application, name_of_window
 from fastapi import Request
 from slowapi import Limiter
@@ -20,6 +20,7 @@ class AdjustedLimiter(Limiter):
     def __init__(self, app: Application, key_func, **options) -> None:
         super().__init__(key_func, **options)
         self.description = app
+        self.early_ends = EarlyEnds(self)
         self.handlers = {}
         """By method and path, without the path's parameter."""
 
@@ -38,25 +39,27 @@ class AdjustedLimiter(Limiter):
                 replaced = [limit for limit in limits if is_default(limit)]
         elif self.description.has_middleware:
             limits = [limit for limit in limits if not is_default(limit)]  # [order]
-        # [exempt and limited] Without this call, the decorator fails.
-        super()._Limiter__evaluate_limits(request, route, [limit for limit in limits if limit not in replaced])
-
-        # [early ends] The middleware charges these, unless the decorator comes here and empties the list.
         request.state.owed = []
-        if all(limit.is_exempt(request) for limit in of_decorator if limit.override_defaults):
-            return
+        is_free = is_free_preflight(self.description)
+        limits = [] if is_free else [limit for limit in limits if limit not in replaced]
+        # [exempt and limited] Without this call, the decorator fails.
+        super()._Limiter__evaluate_limits(request, route, limits)
+
+        # [early ends] The middleware counts these, unless the decorator comes here and empties the list.
+        is_skipped = all(limit.is_exempt(request) for limit in of_decorator if limit.override_defaults)
+
+        def key():
+            return None if is_free or is_skipped else self._key_func(request)
+
         for limit in replaced:
-            if key := limit.key_func(request):
-                counter = (limit.limit, key, route, "early")
-                if not self.limiter.test(*counter):
-                    raise RateLimitExceeded(limit)
-                request.state.owed.append(counter)
+            if self.early_ends.is_used_up(limit, route, key):
+                raise RateLimitExceeded(limit)
+            request.state.owed.append(self.early_ends.prepare(limit, route, key))
 
     def select(self, request, handler, in_middleware: bool) -> list:
         """Returns the limits that the peer would check."""
         self.selected = []
-        if not is_free_preflight(self.description):
-            super()._check_request_limit(request, handler, in_middleware)
+        super()._check_request_limit(request, handler, in_middleware)
         return self.selected
 
     def _Limiter__evaluate_limits(self, request, endpoint, limits):
@@ -81,5 +84,5 @@ class AdjustedMiddleware:
             await denial(scope, receive, send)
             return
         await self.app(scope, receive, send)
-        for counter in request.state.owed:
-            self.limiter.limiter.hit(*counter)
+        for count in request.state.owed:
+            count()

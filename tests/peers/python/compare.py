@@ -33,7 +33,7 @@ def outcome_of(send: Callable[[Message], int], app: Application, client: int, re
     return Outcome(status, trace.steps)
 
 
-def compare_responses(sites: ModuleType, app: Application) -> Difference | None:
+def first_difference(sites: ModuleType, app: Application) -> Difference | None:
     requests = [(client, each) for client, visit in enumerate(app.visits) for each in visit.requests * visit.rounds]
     counters.clear()
     send_old = partial(accepted.send_with_free_denial, sites.Old(app))
@@ -47,13 +47,11 @@ def compare_responses(sites: ModuleType, app: Application) -> Difference | None:
             if old.status != new.status and 429 in (old.status, new.status):
                 kind = "ours is looser" if old.status == 429 else "ours is stricter"
             return Difference(kind, f"request {index + 1}, {show(request)}\n  peer: {old}\n  ours: {new}")
-    return None
+    return compare_listing(site, app)
 
 
-def compare_listing(sites: ModuleType, app: Application) -> Difference | None:
+def compare_listing(site, app: Application) -> Difference | None:
     """Compares `route_limits` with the decisions that a new client's request has collected in each view."""
-    clear_limits(everything=True)
-    site = sites.New(app)
     # A limit that the translation copies for one view has a suffix.
     listed = {line: [limit.name.split("-")[0] for limit in limits] for line, limits in site.route_limits().items()}
     requests = {
@@ -78,7 +76,7 @@ def compare_listing(sites: ModuleType, app: Application) -> Difference | None:
 
 def compare(sites: ModuleType, app: Application) -> Difference | None:
     try:
-        return compare_responses(sites, app) or compare_listing(sites, app)
+        return first_difference(sites, app)
     except Exception as error:
         return Difference(type(error).__name__, traceback.format_exc(limit=-3))
 

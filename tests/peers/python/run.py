@@ -1,6 +1,7 @@
 """Compares generated applications under other rate limiters with their translations by docs/guides/migrating.md."""
 
 import argparse
+import gc
 import importlib
 import logging
 import sys
@@ -15,8 +16,8 @@ PEERS = {
     "slowapi": ("fastapi_sites", generate.for_slowapi),
     "django-ratelimit": ("django_sites", generate.for_django_ratelimit),
 }
-BATCH = 80
-"""The seeds per process. The frameworks' caches keep earlier applications alive, which slows `clear_limits` down."""
+BATCH = 10
+"""The seeds per process. The frameworks' caches keep earlier applications alive, which slows later ones down."""
 MAX_SHRUNK = 3
 """Shrinking is slow, so a peer's later failures get one line each."""
 
@@ -42,6 +43,9 @@ def run_batch(peer: str, seeds: range, earlier_failures: int) -> int:
 
 
 def count_failures(peer: str, seeds: range) -> int:
+    # Forked processes inherit the imports, and need not collect their objects.
+    importlib.import_module(PEERS[peer][0])
+    gc.freeze()
     failed = 0
     for start in range(0, len(seeds), BATCH):
         with ProcessPoolExecutor(1) as process:
