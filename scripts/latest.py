@@ -18,6 +18,8 @@ RUNTIMES = COPY / "target/runtimes"
 VENV = COPY / "target/python/venv"
 NPM_PROJECTS = ["node/test", "node/test/packaging", "node/test/runtimes"]
 NPM_PACKAGE = "node/test/node_modules/ratelimit-rs"
+# Large downloads that only other suites need.
+UNUSED = {"bun", "deno", "edge-runtime", "miniflare", "playwright-core"}
 
 
 def run(*command: str | Path, cwd: Path = COPY) -> None:
@@ -48,17 +50,24 @@ def install_python_packages() -> None:
     run(VENV / "bin/pip", "list")
 
 
+def unpinned(version: str) -> str:
+    # An alias, such as express4, stands for its major version.
+    if version.startswith("npm:"):
+        return version.partition(".")[0]
+    # Any version satisfies the tag "latest", so a peer dependency could select one that is older than the pin.
+    return f">={version}"
+
+
 def install_npm_packages(project: Path) -> None:
     manifest = json.loads((project / "package.json").read_text())
     for kind in ("dependencies", "devDependencies"):
-        for name, version in manifest.get(kind, {}).items():
-            # An alias, such as express4, stands for its major version.
-            manifest[kind][name] = version.partition(".")[0] if version.startswith("npm:") else "latest"
+        pins = manifest.get(kind, {})
+        manifest[kind] = {name: unpinned(version) for name, version in pins.items() if name not in UNUSED}
     (project / "package.json").write_text(json.dumps(manifest, indent=2))
     (project / "package-lock.json").unlink()
     # A plugin that does not list a framework's new version as its peer must not stop the run.
     run("npm", "install", "--include=dev", "--force", cwd=project)
-    for name in sorted(manifest.get("dependencies", {}) | manifest.get("devDependencies", {})):
+    for name in sorted(manifest["dependencies"] | manifest["devDependencies"]):
         installed = json.loads((project / "node_modules" / name / "package.json").read_text())
         print(name, installed["version"], flush=True)
 
