@@ -19,3 +19,5 @@ jobs.close();
 const other = concurrency(1, options);
 await (other.ready(5000) satisfies Promise<void>);
 await (other.clear() satisfies Promise<void>);
+other.name satisfies string | undefined;
+concurrency(1, { deadlineMs: 1000, maxIdentities: 10, maxWaiters: 10, clock: () => 5 }).close();

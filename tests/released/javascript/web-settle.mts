@@ -57,3 +57,9 @@ await onPost((request) => onPost.reset(request).then(() => new Response()))(new 
 assert.equal(limiter.remaining("ada"), 100);
 forFastify.reset satisfies (request: object, name?: string) => Promise<void>;
 forNest.reset satisfies (request: express.Request, name?: string) => Promise<void>;
+
+const windowed = Fastify();
+await windowed.register(forFastify.rateLimit, {});
+windowed.get("/text", { config: { rateLimit: { max: 7, timeWindow: "1 minute" } } }, () => "hello");
+windowed.get("/number", { config: { rateLimit: { max: async () => 7, timeWindow: 60_000 } } }, () => "hello");
+for (const path of ["/text", "/number"]) assert.match(String((await windowed.inject(path)).headers["ratelimit-policy"]), /q=7;w=60/);

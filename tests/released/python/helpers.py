@@ -1,5 +1,9 @@
 """The test helpers that reach every limiter."""
 
+import tempfile
+from pathlib import Path
+
+import pytest
 from ratelimit import Limiter
 from ratelimit.testing import ManualClock, clear_limits, limits_off, use_clock
 
@@ -10,3 +14,13 @@ with use_clock(), use_clock(lambda: 1), use_clock(clock=ManualClock(5)):
         assert limiter.allow("ada")
     clear_limits(everything=True)
     assert limiter.allow("ada")
+
+TEST = """
+def test_limits_are_off(no_rate_limits):
+    import ratelimit
+    assert ratelimit.Limiter("0/day").allow("ada")
+"""
+with tempfile.TemporaryDirectory() as directory:
+    Path(directory, "pytest.ini").write_text("[pytest]\nratelimit_everything = true\n")
+    Path(directory, "test_option.py").write_text(TEST)
+    assert pytest.main(["-qq", "--strict-config", directory]) == 0

@@ -6,6 +6,7 @@ import sys
 import tempfile
 from typing import Any
 
+import ratelimit
 from ratelimit import shared
 
 STATE = {"kind": "denied", "blocked": True, "remaining": 0, "limit": 5, "policy": 0}
@@ -41,3 +42,12 @@ if sys.platform == "linux":
         assert json.loads(subprocess.check_output(by_name))["usage"][0].items() >= USAGE.items()
         assert isinstance(key(store, "show", "bob")["blocked_until_ms"], int)
         assert key(store, "show", "eve")["blocked_until_ms"] is None
+
+        jobs = ratelimit.Concurrency(3, name="jobs", store=store)
+        with jobs.hold("ada"):
+            expected: Any = {"show": {"blocked": False, "blocked_until_ms": None}, "reset": {"was_stored": True}}
+            for verb, fields in expected.items():
+                of_jobs = [*command, "key", verb, "ada", "--store", store, "--name", "jobs", "--json"]
+                state = json.loads(subprocess.check_output(of_jobs))
+                assert state.items() >= fields.items()
+                assert state["usage"][0].items() >= {"policy": 0, "used": 1, "blocked": False}.items()

@@ -6,6 +6,7 @@ import logging.handlers
 import fastapi
 import flask
 import httpx
+import ratelimit.web
 from ratelimit import Limiter
 from ratelimit.httpx import PacedTransport
 from ratelimit.web import RateLimit, RateLimitMiddleware
@@ -51,3 +52,6 @@ for lockout_ms in (1, 2):
     api.add_middleware(RateLimitMiddleware, limit="9/day", name="api", lockout_ms=lockout_ms)
 asyncio.run(httpx.AsyncClient(transport=httpx.ASGITransport(api)).get("http://localhost/"))
 expect_warning("split_over_routes")
+
+request_and_settle(ratelimit.web.Limits().limit("9/day", name="early"))
+expect_warning("not_configured")

@@ -22,6 +22,7 @@ fn leases_are_acquired_and_released() {
     is_shared::<(Concurrency, Lease)>();
     is_plain::<AcquireError>();
     is_displayed::<AcquireError>();
+    let _: fn(AcquireError) -> Box<dyn std::error::Error + Send + Sync> = Box::from;
 
     let jobs = Options::new().open_concurrency(1, None).unwrap();
     assert_eq!(jobs.ready(Duration::from_secs(1)).wait(), Ok::<(), CallError>(()));

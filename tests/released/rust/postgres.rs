@@ -19,6 +19,7 @@ fn parameters_keep_their_names_and_values() {
         ("sslnegotiation", "postgres direct"),
         ("channel_binding", "disable prefer require"),
         ("synchronous_commit", "off on local remote_write remote_apply"),
+        ("require_auth", "password md5 scram-sha-256 none md5,scram-sha-256 !password"),
     ] {
         let open = |value| Postgres::new(&format!("{url}&{name}={value}"));
         for value in values.split(' ') {
@@ -26,5 +27,12 @@ fn parameters_keep_their_names_and_values() {
         }
         // Unknown parameters are ignored, so only an error shows that this one is read.
         assert!(open("unknown").is_err(), "{name}");
+    }
+}
+
+#[test]
+fn the_minimum_tls_version_keeps_its_values() {
+    for version in ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"] {
+        Postgres::new(&format!("postgres://app@127.0.0.1:1/app?ssl_min_protocol_version={version}")).unwrap();
     }
 }

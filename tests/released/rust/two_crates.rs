@@ -20,3 +20,9 @@ fn layer(fields: FieldStyle, missing: OnMissingKey, statuses: Statuses) -> Resul
     let handle = Options::new().on_store_error(OnStoreError::Local).open_str("5/minute")?;
     Ok(RateLimitLayer::from_handle(handle, key)?.on_missing_key(missing).refund_statuses(statuses))
 }
+
+const _: fn(ratelimit_any::Field) -> ratelimit_core::Field = |field| field;
+const _: fn(ratelimit_any::Restored) -> ratelimit_core::Restored = |restored| restored;
+const _: fn(ratelimit_any::RestoreError) -> ratelimit_core::RestoreError = |error| error;
+const _: fn(ratelimit_tower::Handle) -> Handle = |handle| handle;
+const _: fn(ratelimit_tower::OpenError) -> OpenError = |error| error;
