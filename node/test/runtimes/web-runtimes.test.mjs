@@ -26,7 +26,7 @@ const PROGRAM = `
   import { rateLimit as onHono } from "ratelimit-rs/hono";
   import { decisions, rateLimit } from "ratelimit-rs/fetch";
   const app = new Hono();
-  app.get("/hono", onHono("2/day"), (context) => context.text("hello"));
+  app.all("/hono", onHono("2/day"), (context) => context.text("hello"));
   const plain = rateLimit("2/day")((request) => new Response("limits: " + decisions(request).length));
   const fetch = (request, ...others) =>
     new URL(request.url).pathname === "/hono" ? app.fetch(request, ...others) : plain(request, ...others);
@@ -42,6 +42,19 @@ async function expectLimits(ask) {
     assert.deepEqual(answers.map(({ status }) => status), [200, 200, 429], path);
     assert.match(answers[0].item, /^"default";a=1;w=\d+;r=1;t=\d+$/);
     assert.match(answers[2].item, /^"default";a=0;/);
+  }
+}
+
+/** Each runtime has its own idea of a request without a body. */
+async function expectOnlyRealPreflightsFree(port) {
+  const cors = [["origin", "http://shop.test"], ["access-control-request-method", "POST"]];
+  for (const path of ["/hono", "/plain"]) {
+    for (const [more, isFree] of [
+      [[], true], [[["content-length", "0"]], true], [[["cookie", "a=1"]], false], [[["transfer-encoding", "chunked"]], false],
+    ]) {
+      const { headers } = await ask(port, path, { method: "OPTIONS", headers: [...cors, ...more], agent: false });
+      assert.equal(headers.ratelimit === undefined, isFree, `${path} ${more}`);
+    }
   }
 }
 
@@ -62,6 +75,7 @@ for (const [name, serve, ...command] of [
         assert.ok(status === 429 || fields["content-type"].startsWith("text/plain"), "a copy keeps the default type");
         return { status, item: fields.ratelimit };
       });
+      await expectOnlyRealPreflightsFree(Number(port));
     } finally {
       server.kill();
     }
@@ -95,6 +109,7 @@ test("workerd limits by the address that Cloudflare sets", { timeout: 60_000 }, 
     };
     await expectLimits(from("203.0.113.7"));
     await expectLimits(from("203.0.113.8"));
+    await expectOnlyRealPreflightsFree(Number((await miniflare.ready).port));
   } finally {
     await miniflare.dispose();
   }
