@@ -342,7 +342,13 @@ PLATFORMS = {
 }
 
 LATEST = {
-    "test-latest-python": with_latest(pytest("tests/web tests/pacing tests/stores/test_redis_through.py")),
+    # Django never closes its connections to the tests' in-memory database, and Python warns of that since 3.13.
+    "test-latest-python": with_latest(
+        pytest(
+            "--all -W 'ignore:unclosed database:ResourceWarning' "
+            "tests/web tests/pacing tests/stores/test_redis_through.py"
+        )
+    ),
     "test-latest-javascript": with_latest(
         node_test(
             "fast/web fast/pacing stores/web stores/metrics stores/paced-fetch.test.mjs stores/redis-clients.test.mjs "
