@@ -64,5 +64,8 @@ test("Next limits all requests by a middleware, and a route in Redis", { timeout
   assert.deepEqual(open.map(({ status }) => status), [...Array(6).fill(200), 429]);
   assert.match(open[0].headers.ratelimit, /^"site";a=5;/);
   assert.equal(open[6].headers["content-type"], "application/problem+json");
+  const cors = [["x-forwarded-for", "203.0.113.7"], ["origin", "http://shop.test"], ["access-control-request-method", "GET"]];
+  assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: cors })).status, 204, "a preflight is free");
+  assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: [...cors, ["cookie", "a=1"]] })).status, 429);
   assert.equal(await shared("sliding 2/day", { name: "login", store: redis.url }).remaining("203.0.113.8"), 1);
 });
