@@ -50,6 +50,8 @@ type Options struct {
 	// AllowMissingKey lets requests without a key pass without the warning.
 	AllowMissingKey bool
 	// CountPreflight limits CORS preflight requests too. By default they always pass and cost nothing.
+	// A request with a body, Content-Type, Cookie or Authorization is not a preflight, and always counts. Set
+	// this if a handler takes all methods and acts on the URL or on other headers, such as an API key.
 	CountPreflight bool
 	// DryRun checks and counts requests, but denies none and sends no headers. Would-be denials are logged, at most
 	// one a second.
@@ -226,9 +228,7 @@ func (l *Limit) fail(w http.ResponseWriter, e *exchange, status int, warning str
 
 // isExempt returns whether a request bypasses the limit, whatever its key.
 func (l *Limit) isExempt(r *http.Request) bool {
-	isPreflight := r.Method == http.MethodOptions && r.Header.Get("Origin") != "" &&
-		r.Header.Get("Access-Control-Request-Method") != ""
-	return isPreflight && !l.options.CountPreflight || l.options.Skip != nil && l.options.Skip(r)
+	return !l.options.CountPreflight && isPreflight(r) || l.options.Skip != nil && l.options.Skip(r)
 }
 
 func (l *Limit) decideWithoutKey(w http.ResponseWriter, r *http.Request, e *exchange) bool {

@@ -40,6 +40,7 @@ mod key;
 mod layer;
 mod limited;
 mod peer;
+mod preflight;
 mod service;
 mod settings;
 mod shared;

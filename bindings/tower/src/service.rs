@@ -57,7 +57,7 @@ where
         }
         // Only callbacks need the request's parts. Splitting and rejoining the request would move it twice.
         let outer = Attached::outer(request.extensions_mut());
-        let charge = if settings.exempts(request.method(), request.headers()) {
+        let charge = if settings.exempts(&request) {
             skip(settings, Picked::default(), outer)
         } else {
             let key = settings.key_of(request.headers(), request.extensions());
@@ -82,10 +82,11 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         B: RefusalBody,
     {
         let settings = &self.settings;
+        let is_exempt = settings.exempts(&request);
         let (mut parts, body) = request.into_parts();
         let outer = Attached::outer(&mut parts.extensions);
         // Do not choose a limit for a skipped request: the callback may need something that the request lacks.
-        let skips = settings.skips(&parts);
+        let skips = is_exempt || settings.skips(&parts);
         let Some(picked) = (if skips { Some(Picked::default()) } else { settings.pick(&parts) }) else {
             return ResponseFuture::denied(error_response(settings, outer));
         };

@@ -5,12 +5,12 @@ use crate::concurrency::ConcurrencyLimited;
 use crate::dry_run::DryRun;
 use crate::key::{KeyFrom, RequestKey};
 use crate::limited::Limited;
+use crate::preflight::is_preflight;
 use crate::shared::SharedLimited;
 use crate::warning::Warned;
 use bytes::Bytes;
-use http::header::{ACCESS_CONTROL_REQUEST_METHOD, ORIGIN};
 use http::request::Parts;
-use http::{Extensions, HeaderMap, Method, Response, StatusCode};
+use http::{Extensions, HeaderMap, Request, Response, StatusCode};
 use ratelimit_core::Decision;
 use ratelimit_core::driver::Member;
 use ratelimit_core::http::{OnMissingKey, Outcome, Statuses, Terms, missing_header_warning};
@@ -167,17 +167,13 @@ impl Settings {
     }
 
     /// Returns whether a request is exempt because the layer is disabled or it is a free preflight.
-    pub(crate) fn exempts(&self, method: &Method, headers: &HeaderMap) -> bool {
-        !self.enabled
-            || *method == Method::OPTIONS
-                && !self.count_preflight
-                && headers.contains_key(ORIGIN)
-                && headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD)
+    pub(crate) fn exempts<A: 'static>(&self, request: &Request<A>) -> bool {
+        !self.enabled || !self.count_preflight && is_preflight(request)
     }
 
-    /// Returns whether a request is exempt, including by the `skip` callback.
+    /// Returns whether the `skip` callback exempts a request.
     pub(crate) fn skips(&self, parts: &Parts) -> bool {
-        self.exempts(&parts.method, &parts.headers) || self.skip.as_ref().is_some_and(|skip| skip(parts))
+        self.skip.as_ref().is_some_and(|skip| skip(parts))
     }
 
     /// Returns the key of a request if no function computes it.

@@ -52,6 +52,9 @@ impl ConcurrencyLayer {
     }
 
     /// Sets whether CORS preflight requests take a place. By default they do not.
+    ///
+    /// A request with a body, `Content-Type`, `Cookie` or `Authorization` is not a preflight, and always counts. Set
+    /// this if a handler takes all methods and acts on the URL or on other headers, such as an API key.
     #[must_use]
     pub fn count_preflight(self, count_preflight: bool) -> ConcurrencyLayer {
         ConcurrencyLayer(self.0.count_preflight(count_preflight))

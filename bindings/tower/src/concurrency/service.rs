@@ -40,9 +40,10 @@ where
         let clone = self.clone();
         let ConcurrencyService { mut inner, layer } = std::mem::replace(self, clone);
         Box::pin(async move {
+            let is_exempt = layer.settings().exempts(&request);
             let (mut parts, body) = request.into_parts();
             let outer = Attached::outer(&mut parts.extensions);
-            let Some((charge, lease)) = acquire(layer.settings(), &parts, outer.clone()).await else {
+            let Some((charge, lease)) = acquire(layer.settings(), &parts, is_exempt, outer.clone()).await else {
                 return Ok(error_response(layer.settings(), outer));
             };
             if charge.is_denied {
@@ -61,9 +62,10 @@ where
 async fn acquire(
     settings: &Arc<Settings>,
     parts: &Parts,
+    is_exempt: bool,
     outer: Option<Arc<Attached>>,
 ) -> Option<(Charge, Option<Lease>)> {
-    let skips = settings.skips(parts);
+    let skips = is_exempt || settings.skips(parts);
     let picked = if skips { Picked::None } else { settings.pick(parts)? };
     let Some(Chosen::Concurrency(limited)) = settings.picked(&picked).filter(|_| !skips) else {
         return Some((skip(settings, picked, outer), None));

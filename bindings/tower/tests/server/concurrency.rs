@@ -165,5 +165,7 @@ async fn plans_and_options_apply_to_a_full_limit() {
         let address = serve(hello().layer(layer().count_preflight(counts))).await;
         let headers = [("origin", "http://localhost"), ("access-control-request-method", "GET")];
         assert_eq!(ask(address, Method::OPTIONS, "/", &headers).await.status == 429, counts);
+        let with_cookie = [headers[0], headers[1], ("cookie", "session=1")];
+        assert_eq!(ask(address, Method::OPTIONS, "/", &with_cookie).await.status, 429);
     }
 }

@@ -7,6 +7,7 @@ mod lockouts;
 mod nesting;
 mod no_logger;
 mod outcomes;
+mod preflights;
 #[cfg(feature = "shared")]
 mod recipes;
 mod servers;

@@ -140,7 +140,13 @@ public final class FilterBuilder implements Cloneable {
         return this;
     }
 
-    /** Limits CORS preflight requests too. By default they always pass and cost nothing. */
+    /**
+     * Limits CORS preflight requests too. By default they always pass and cost nothing.
+     *
+     * <p>A request with Cookie, Authorization or a header that announces a body is not a preflight, and always counts.
+     * Call this if a servlet takes all methods and acts on the URL, on other headers such as an API key, or on an
+     * HTTP/2 body without a Content-Type.
+     */
     public FilterBuilder countPreflight() {
         countsPreflight = true;
         return this;

@@ -170,10 +170,7 @@ public final class RateLimitFilter implements Filter {
 
     /** Returns whether a request bypasses the limit, whatever its key. */
     private boolean isExempt(HttpServletRequest request) {
-        boolean isPreflight = request.getMethod().equals("OPTIONS")
-                && request.getHeader("Origin") != null
-                && request.getHeader("Access-Control-Request-Method") != null;
-        return isPreflight && !options.countsPreflight || options.skip.test(request);
+        return !options.countsPreflight && Preflight.matches(request) || options.skip.test(request);
     }
 
     private boolean passesWithoutKey(HttpServletRequest request, HttpServletResponse response, Exchange exchange)

@@ -305,6 +305,19 @@ class RateLimitFilterTest {
     }
 
     @Test
+    void aPreflightIsFreeInHttp2() throws Exception {
+        tomcat.setBaseDir(folder.toString());
+        tomcat.getConnector().addUpgradeProtocol(new Http2Protocol());
+        serve(RateLimitFilter.builder(limiter("0/day")).build());
+        // The first request is sent as HTTP/1.
+        expect(List.of(429), "GET", "/");
+        HttpResponse<String> response =
+                ask("OPTIONS", "/", "Origin", "https://example.com", "Access-Control-Request-Method", "POST");
+        assertEquals(HttpClient.Version.HTTP_2, response.version());
+        assertEquals(200, response.statusCode());
+    }
+
+    @Test
     void fieldsOfAnotherServerStay() throws Exception {
         serve(RateLimitFilter.builder(limiter("10/day")).fields(FieldStyle.LEGACY).build());
         HttpResponse<String> response = ask("GET", "/proxy");
