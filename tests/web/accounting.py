@@ -147,6 +147,9 @@ class Model:
         """Runs the handler. Whatever it meets, its work is paid for."""
         has_thrown = request.end == "throw"
         for call in request.calls:
+            # The limit of a decorated function lets a preflight pass too.
+            if call.startswith(("function", "view")) and is_preflight(request):
+                continue
             if (denial := self._call(call, charges)) and not call.endswith("caught"):
                 if "denials_are_errors" not in self.traits:
                     return denial
@@ -256,7 +259,18 @@ class Model:
 def applies(limit: Limit, request: Request) -> bool:
     methods = {method.upper() for method in limit.methods} or {request.method}
     has_method = request.method in methods or (request.method == "HEAD" and "GET" in methods)
-    return has_method and not (limit.can_skip and request.is_skipped)
+    is_free_preflight = is_preflight(request) and not limit.count_preflight
+    return has_method and not is_free_preflight and not (limit.can_skip and request.is_skipped)
+
+
+def is_preflight(request: Request) -> bool:
+    pairs = [line.split(":", 1) for line in request.lines() if line != "content-length: 0"]
+    names = {name for name, value in pairs if value.strip()}
+    return (
+        request.method == "OPTIONS"
+        and names >= {"origin", "access-control-request-method"}
+        and names.isdisjoint({"cookie", "authorization", "transfer-encoding", "content-type", "content-length"})
+    )
 
 
 def headers_of(charges: Sequence[Charge]) -> dict[str, str]:

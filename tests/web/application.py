@@ -54,6 +54,7 @@ class Limit:
     methods: tuple[str, ...] = ()
     is_soft: bool = False
     """Whether its denial handler lets the request through."""
+    count_preflight: bool = False
 
 
 @dataclass(frozen=True)
@@ -69,6 +70,8 @@ class Request:
     status: int = 200
     later_calls: tuple[str, ...] = ()
     """The calls during a stream, or after a timeout, a cancellation or a disconnect."""
+    other_lines: tuple[str, ...] = ()
+    """Header lines that the handler ignores."""
 
     def lines(self) -> list[str]:
         headers = {
@@ -81,7 +84,7 @@ class Request:
             "x-status": str(self.status),
             "x-later-calls": ", ".join(self.later_calls),
         }
-        return [f"{name}: {value}" for name, value in headers.items() if value]
+        return [f"{name}: {value}" for name, value in headers.items() if value] + list(self.other_lines)
 
 
 @dataclass(frozen=True)
@@ -124,6 +127,7 @@ class Application:
             "refund_if": limit.refund_if,
             "key": "function" if limit.by_user else "header",
             "methods": limit.methods,
+            "count_preflight": limit.count_preflight,
             "on_denied": limit.is_soft and "next",
             "on_missing_key": "deny",
         }

@@ -30,6 +30,7 @@ class Framework(NamedTuple):
     - `refunds_at_end`: without a lockout, `refund_if` runs when the response has ended, not when it starts.
     - `longest_wait`: `Retry-After` also covers the spent limits inside the one that denies.
     - `outlives_client`: a disconnect does not end the request, so `refund_if` sees the response that nobody gets.
+    - `parses_first`: the framework rejects a body without a type before a limit sees the request.
 
     Other traits only tell the generator what to send:
 
@@ -89,7 +90,7 @@ FRAMEWORKS = {
     "koa": node("koa", *ON_NODE_RESPONSE),
     "fetch": node("fetch", "joins_lines", "outlives_client"),
     "nest": node("nest", *ON_NODE_RESPONSE),
-    "nest-fastify": node("nest-fastify", *ON_NODE_RESPONSE),
+    "nest-fastify": node("nest-fastify", *ON_NODE_RESPONSE, "parses_first"),
     # Rust, Go and Java
     "axum": Framework(lambda _: [AXUM], ["cannot_settle", "no_methods", "panics_escape", "can_cancel"]),
     "go": Framework(go, ["cannot_settle", "no_methods"]),

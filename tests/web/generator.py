@@ -6,10 +6,11 @@ from random import Random
 from typing import Any
 
 from application import KEYS, Application, Counters, Limit, Request
+from table import NOT_IN_PREFLIGHTS, PREFLIGHT, TOLERATED_IN_PREFLIGHTS
 
 REQUESTS = 8
 """Per application."""
-METHODS = [("get",), ("POST",), ("GET", "Post"), ("HEAD", "PUT")]
+METHODS = [("get",), ("POST",), ("GET", "Post"), ("HEAD", "PUT"), ("POST", "options")]
 
 
 def generate(seed: int, traits: Sequence[str]) -> Application:
@@ -50,6 +51,7 @@ def limit_on(dice: Random, counters: Sequence[Counters], index: int, traits: Seq
         by_user=dice.random() < 0.2,
         methods=dice.choice(METHODS) if "no_methods" not in traits and dice.random() < 0.2 else (),
         is_soft="has_next" in traits and not dry_run and dice.random() < 0.4,
+        count_preflight=dice.random() < 0.3,
     )
 
 
@@ -74,7 +76,7 @@ def request_to(dice: Random, possible_calls: Sequence[str], traits: Sequence[str
         "abort": 8 * can_leave * can_settle,
     }
     end: Any = dice.choices(list(ends), list(ends.values()))[0]
-    return Request(
+    request = Request(
         # Not every server runs the stream of a response to HEAD.
         method=dice.choice(["GET", "POST"] if end in ("stream", "abort") else ["GET", "POST", "HEAD"]),
         user=dice.choice([KEYS[0], KEYS[0], *KEYS, None]),
@@ -85,6 +87,17 @@ def request_to(dice: Random, possible_calls: Sequence[str], traits: Sequence[str
         status=dice.choice([200, 200, 401, 429, 500]),
         later_calls=() if end in ("respond", "throw") else tuple(corrections()),
     )
+    # With an unread body, not every server notices a disconnect.
+    if end not in ("disconnect", "abort") and dice.random() < 0.2:
+        return like_a_preflight(dice, request)
+    return request
+
+
+def like_a_preflight(dice: Random, request: Request) -> Request:
+    """Returns the request as a CORS preflight, or as a near miss."""
+    lines = [line for line in PREFLIGHT if dice.random() < 0.9]
+    lines += dice.choice(TOLERATED_IN_PREFLIGHTS if dice.random() < 0.6 else NOT_IN_PREFLIGHTS)
+    return replace(request, method="OPTIONS" if dice.random() < 0.9 else request.method, other_lines=tuple(lines))
 
 
 def smaller(application: Application) -> Iterator[Application]:

@@ -24,6 +24,8 @@ BROKEN_STORE = "BROKEN_STORE"
 """Stands for the URL of a store that hangs up."""
 NO_RESPONSE = 0
 """The status of a request whose client has left before the response."""
+BODIES = {"content-length: 2": b"{}", "transfer-encoding: chunked": b"2\r\n{}\r\n0\r\n\r\n"}
+"""A request with one of these header lines is sent with that body."""
 TIMEOUT_S = 120
 LIMIT_HEADER = re.compile(r"(x-)?ratelimit|retry-after")
 
@@ -73,7 +75,7 @@ class Server:
             connection.putrequest(method, path, skip_host=any(name == "host" for name, _ in pairs))
             for name, value in pairs:
                 connection.putheader(name, value.removeprefix(" "))
-            connection.endheaders()
+            connection.endheaders(next((BODIES[line] for line in lines if line in BODIES), None))
             yield connection
 
     def _unread(self) -> bytes:

@@ -1,7 +1,7 @@
 """Requests and responses that the generated tests do not cover. README.md says what the options' words stand for."""
 
 from row import Burst, Limit, Row, Step
-from server import BROKEN_STORE
+from server import BODIES, BROKEN_STORE
 
 JSON = "application/problem+json"
 TEXT = "text/plain; charset=utf-8"
@@ -11,6 +11,23 @@ TITLES = {
 }
 QUOTA, CAPACITY = TITLES
 PREFLIGHT = ["origin: https://example.com", "access-control-request-method: POST"]
+TOLERATED_IN_PREFLIGHTS = [
+    [],
+    ["access-control-request-headers: authorization, content-type"],
+    ["content-length: 0"],
+    # Fastify itself rejects an empty Content-Type.
+    ["cookie:", "authorization:"],
+]
+NOT_IN_PREFLIGHTS = [
+    *([line, "content-type: text/plain"] for line in BODIES),
+    ["content-type: text/plain"],
+    ["cookie: session=1"],
+    ["authorization: Bearer guess"],
+    ["content-length: 0", "cookie: session=1"],
+    ["cookie:", "cookie: session=1"],
+    ["authorization:", "authorization: Bearer guess"],
+    ["authorization: Bearer guess", "authorization:"],
+]
 
 
 def hourly(permits: int, **options: str | int | bool) -> Limit:
@@ -162,6 +179,28 @@ COSTS = [
         "preflight",
         [hourly(1)],
         [Step(200, PREFLIGHT, "OPTIONS", fields={}), *once(*PREFLIGHT), Step(429, PREFLIGHT[:1], "OPTIONS")],
+    ),
+    Row(
+        "preflight-when-spent",
+        [hourly(1)],
+        [Step(200), *(Step(200, PREFLIGHT + lines, "OPTIONS", fields={}) for lines in TOLERATED_IN_PREFLIGHTS)],
+    ),
+    Row(
+        "preflight-with-body-or-credentials",
+        [hourly(1)],
+        [
+            Step(200, [*PREFLIGHT, "content-type: application/json", "content-length: 2"], "OPTIONS", fields=LAST),
+            *(Step(429, PREFLIGHT + lines, "OPTIONS") for lines in NOT_IN_PREFLIGHTS),
+            *(Step(429, [*PREFLIGHT, line], "OPTIONS", but={"parses_first": 415}) for line in BODIES),
+        ],
+    ),
+    Row(
+        "preflight-with-empty-header",
+        [hourly(1)],
+        [
+            Step(200, ["origin:", PREFLIGHT[1]], "OPTIONS", fields=LAST),
+            Step(429, [PREFLIGHT[0], "access-control-request-method:"], "OPTIONS"),
+        ],
     ),
     Row("preflight-counts", [hourly(1, count_preflight=True)], [Step(200, PREFLIGHT, "OPTIONS"), Step(429)]),
     Row("dry-run", [hourly(2, dry_run=True)], [Step(200, fields={}, body=f"remaining={left}") for left in (1, 0, 0)]),
