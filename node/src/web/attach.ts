@@ -139,13 +139,12 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
   }
 
   /** Evaluates a replaced limit with `check`. Its functions were not written for this route, so their errors only warn. */
-  async evaluateWith(check: Check<R, C, O>, request: R, context: C): Promise<Denial<O> | null> {
-    try {
-      return await this.#evaluate(request, context, check);
-    } catch (error) {
+  evaluateWith(check: Check<R, C, O>, request: R, context: C): MaybePromise<Denial<O> | null> {
+    const pass = (error: unknown) => {
       this.warn("wrong_result", `a replaced limit cannot count rejected requests: ${error}`, "replaced");
       return null;
-    }
+    };
+    return this.#evaluateOr(pass, request, context, check);
   }
 
   /** Evaluates a dry run, which must not change the response even if one of its functions fails. */
@@ -154,8 +153,12 @@ export class AttachedLimit<R, C, O extends Options<R, C>> {
       this.warn("dry_run_failed", `the dry run "${this.options.name ?? "default"}" has not checked a request: ${error}`);
       return null;
     };
+    return this.#evaluateOr(pass, request, context);
+  }
+
+  #evaluateOr(pass: (error: unknown) => null, request: R, context: C, check?: Check<R, C, O>): MaybePromise<Denial<O> | null> {
     try {
-      const result = this.#evaluate(request, context);
+      const result = this.#evaluate(request, context, check);
       return isPromise(result) ? result.then(undefined, pass) : result;
     } catch (error) {
       return pass(error);

@@ -4,10 +4,11 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { type ExecutionContext, HttpException } from "@nestjs/common";
 import type { Decision } from "../engine/decision.js";
 import type { Refusal } from "../http.js";
-import type { AttachedLimit, Check } from "./attach.js";
+import type { AttachedLimit } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { holdForRefunds } from "./hold-response.js";
 import { CLIENT_CLOSED, dropIfDisconnected, releaseLater } from "./leases.js";
+import type { Denial } from "./limit.js";
 import { checkTrust, node, refundLater, routeName, sendOneRetryAfter, setHeaders } from "./node.js";
 import { checkTypes, type LimitOptions } from "./options.js";
 import type { MaybePromise, Platform } from "./platform.js";
@@ -90,12 +91,8 @@ export class RateLimitException extends HttpException {
   }
 }
 
-/** Throws if the limit denies the request. With `check`, the limit takes nothing that a handler could settle. */
-export async function enforce(
-  limit: NestLimit,
-  context: ExecutionContext,
-  check?: Check<Routed, unknown, Options>,
-): Promise<true> {
+/** Throws if the limit denies the request. With a `known` denial, it is not checked. */
+export async function enforce(limit: NestLimit, context: ExecutionContext, known?: Denial<Options>): Promise<true> {
   if (context.getType() !== "http") {
     limit.warn(
       "not_attached",
@@ -105,8 +102,8 @@ export async function enforce(
   }
   const http = context.switchToHttp();
   const [request, response] = [http.getRequest<Routed>(), http.getResponse<Either<ServerResponse>>()];
-  if (check === undefined) notePassed(request, limit);
-  const denial = await (check ? limit.evaluateWith(check, request, response) : limit.evaluate(request, response));
+  if (known === undefined) notePassed(request, limit);
+  const denial = known ?? (await limit.evaluate(request, response));
   const charges = chargesOf(raw<IncomingMessage>(request));
   releaseLater(charges, raw(response), response.raw && http.getResponse());
   // A timeout may have responded while the limit was being checked.

@@ -5,6 +5,7 @@ import { attach } from "./attach.js";
 import { NamedLimits, namedLimitsOf } from "./named.js";
 import { enforce, type NestLimit, nest } from "./nest-guard.js";
 import { limitUnreached } from "./nest-unreached.js";
+import { isPromise } from "./platform.js";
 import { isConcurrency } from "./settle-by-name.js";
 
 /** A decorator's limit. It is created lazily, once the module's limit is known. */
@@ -23,10 +24,22 @@ interface Step {
   readonly replacedBy: readonly NestLimit[];
 }
 
+/** A handler of a controller. Reading its metadata for each request would cost more than checking a limit. */
+interface Route {
+  /** The levels of the handler and of its controller, as far as they have decorators. */
+  readonly levels: readonly Level[];
+  /** The steps by application and HTTP method. */
+  readonly steps: WeakMap<NamedLimits, Map<string, Step[]>>;
+}
+
+/** The routes by controller and handler. Controllers can inherit the same handler. */
+const routes = new WeakMap<object, WeakMap<object, Route>>();
+
 /** The metadata with the `Level` of a route or a controller. */
 export const LEVEL = "ratelimit-rs.level";
 /** The request property that lists the steps deferred until after the guards. If set, the others were checked. */
 const WAITING = Symbol.for("ratelimit-rs.waiting");
+type Carrier = { [WAITING]?: Step[] };
 export const reflector = new Reflector();
 
 const isLate = (limit: NestLimit): boolean => limit.options.afterGuards === true;
@@ -44,18 +57,26 @@ export class Limits implements CanActivate, NestInterceptor {
   }
 
   canActivate(context: ExecutionContext): true | Promise<true> {
-    const levels = levelsOf(context);
-    if (levels.length > 0) return this.#checkRules(levels, context);
-    return this.byDefault === undefined || this.byDefault.options.afterGuards || enforce(this.byDefault, context);
-  }
-
-  async #checkRules(levels: readonly Level[], context: ExecutionContext): Promise<true> {
     const request = carrierOf(context);
     // The module and each decorator add a guard. The first to run checks all limits.
     if (request[WAITING] !== undefined) return true;
+    const route = routeOf(context);
+    if (route.levels.length > 0) return this.#check(this.#cachedSteps(route, context), request, context);
+    return this.byDefault === undefined || this.byDefault.options.afterGuards || enforce(this.byDefault, context);
+  }
+
+  #cachedSteps({ levels, steps }: Route, context: ExecutionContext): Step[] {
+    const named = this.#named ?? namedLimitsOf(applicationOf(context));
+    const method = context.getType() === "http" ? nest.method(context.switchToHttp().getRequest()) : "";
+    const byMethod = steps.get(named) ?? new Map<string, Step[]>();
+    if (!byMethod.has(method)) steps.set(named, byMethod.set(method, this.#stepsOf(levels, named, context)));
+    return byMethod.get(method) as Step[];
+  }
+
+  async #check(steps: readonly Step[], request: Carrier, context: ExecutionContext): Promise<true> {
     const waiting: Step[] = [];
     request[WAITING] = waiting;
-    for (const step of this.#stepsOf(levels, this.#named ?? namedLimitsOf(applicationOf(context)), context)) {
+    for (const step of steps) {
       const { limit, replacedBy } = step;
       if (context.getType() !== "http" || !(isLate(limit) || replacedBy.some(isLate))) {
         if (!isReplaced(step, request)) await enforce(limit, context);
@@ -63,7 +84,9 @@ export class Limits implements CanActivate, NestInterceptor {
       }
       waiting.push(step);
       const leavesGuardsOpen = !isLate(limit) && replacedBy.every((own) => isLate(own) || isConcurrency(own, request));
-      if (leavesGuardsOpen) await limitUnreached(limit, replacedBy, context, () => waiting.length === 0);
+      if (!leavesGuardsOpen) continue;
+      const checked = limitUnreached(limit, replacedBy, context, () => waiting.length === 0);
+      if (isPromise(checked)) await checked;
     }
     return true;
   }
@@ -102,9 +125,15 @@ function isReplaced({ limit, replacedBy }: Step, request: object): boolean {
   return replacedBy.some((own) => !isConcurrency(own, request) || isConcurrency(limit, request));
 }
 
-/** Returns the levels of the route and of its controller, as far as they have decorators. */
-function levelsOf(context: ExecutionContext): Level[] {
-  return [context.getHandler(), context.getClass()].map((target) => reflector.get(LEVEL, target)).filter(Boolean);
+function routeOf(context: ExecutionContext): Route {
+  const controller = context.getClass();
+  const handler = context.getHandler();
+  const byHandler = routes.get(controller) ?? new WeakMap<object, Route>();
+  if (!byHandler.has(handler)) {
+    const levels = [handler, controller].map((target) => reflector.get(LEVEL, target)).filter(Boolean);
+    routes.set(controller, byHandler.set(handler, { levels, steps: new WeakMap() }));
+  }
+  return byHandler.get(handler) as Route;
 }
 
 /** Returns the application of Express, or the server that all scopes of Fastify have. */
@@ -113,6 +142,6 @@ function applicationOf(context: ExecutionContext): object {
   return typeof request.app === "function" ? request.app : (request.server?.server ?? context.getClass());
 }
 
-function carrierOf(context: ExecutionContext): { [WAITING]?: Step[] } {
+function carrierOf(context: ExecutionContext): Carrier {
   return context.getType() === "http" ? context.switchToHttp().getRequest() : {};
 }

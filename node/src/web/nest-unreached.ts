@@ -3,11 +3,12 @@
 import type { ServerResponse } from "node:http";
 import type { ExecutionContext } from "@nestjs/common";
 import { countsOnly, Limiter, refunds } from "../internal.js";
+import type { Check } from "./attach.js";
 import { chargesIn } from "./charges.js";
 import type { FixedLimit } from "./limit.js";
 import { enforce, type NestLimit, nest, type Options, type Routed, raw } from "./nest-guard.js";
 import type { RequestLimiter } from "./options.js";
-import { then } from "./platform.js";
+import { type MaybePromise, then } from "./platform.js";
 import { register } from "./testing.js";
 
 type Replaced = FixedLimit<Routed, unknown, Options>;
@@ -22,8 +23,8 @@ export function limitUnreached(
   own: readonly NestLimit[],
   context: ExecutionContext,
   isReached: () => boolean,
-): Promise<true> {
-  return enforce(replaced, context, (limit, request, response) => {
+): MaybePromise<unknown> {
+  const check: Check<Routed, unknown, Options> = (limit, request, response) => {
     if (limit.gate !== undefined || limit.isDryRun) return null;
     // Read the key now, as the next request will. A guard may change what it returns.
     return then(limit.keyOf(request, response), (key) => {
@@ -36,15 +37,19 @@ export function limitUnreached(
         );
       }
       raw(response as ServerResponse).once("finish", async () => {
+        if (isReached()) return;
         try {
-          if (!isReached() && !(await isExempt(own, request, response))) await count(limit, parts, request, response);
+          if (!(await isExempt(own, request, response))) await count(limit, parts, request, response);
         } catch (error) {
           limit.warn("wrong_result", `a request that a guard rejected was not counted: ${error}`, "unreached");
         }
       });
       return null;
     });
-  });
+  };
+  const http = context.switchToHttp();
+  const evaluated = replaced.evaluateWith(check, http.getRequest(), http.getResponse());
+  return then(evaluated, (denial) => denial && enforce(replaced, context, denial));
 }
 
 function onRoute(request: Routed, key: KeyParts): KeyParts {
