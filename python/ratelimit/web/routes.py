@@ -37,6 +37,8 @@ class Route(NamedTuple):
     is_static: bool = False
     pattern: str = ""
     """The path as the route declares it, for logs."""
+    superseded: "Sequence[RateLimit]" = ()
+    """Those of `overriding` that are replaced in turn, as a blueprint's by its view's."""
 
 
 NO_ROUTE = Route("-")

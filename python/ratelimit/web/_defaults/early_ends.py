@@ -126,7 +126,8 @@ async def preview(default: Rule, request: Request, is_ahead: bool) -> Exchange:
 async def is_skipped(request: Request) -> bool:
     """Returns whether all limits that replace the default would skip the request."""
     try:
-        return all([await limit._rule.skips(request) for limit in request.route().overriding])
+        route = request.route()
+        return all([await limit._rule.skips(request) for limit in route.overriding if limit not in route.superseded])
     except Exception:
         # The function may need the user of an authentication that has not succeeded.
         return False

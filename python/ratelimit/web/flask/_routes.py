@@ -23,13 +23,21 @@ def route_of(app: Flask, rule: Rule | None, method: str, group: Flask | Blueprin
     endpoint = rule.endpoint
     view = app.view_functions.get(endpoint)
     marked = parts_of_view(view, getattr(view, "view_class", None), method)
+    levels = []
     for name in blueprint_names(endpoint):
         blueprint = app.blueprints.get(name)
         if blueprint is group:
             break
+        levels.append(len(marked))
         marked += (blueprint, marks_of(app).get(blueprint))
     is_static = endpoint.rpartition(".")[2] == "static" and "filename" in rule.arguments
-    return marked_route(endpoint, method, marked, is_static, rule.rule)
+    route = marked_route(endpoint, method, marked, is_static, rule.rule)
+    if len(route.overriding) > 1:
+        for end in levels:
+            if inner := marked_route(endpoint, method, marked[:end], is_static, rule.rule).overriding:
+                outer = [limit for limit in route.overriding if limit not in inner and limit._is_overridable]
+                return route._replace(superseded=outer)
+    return route
 
 
 def blueprint_names(endpoint: str) -> Iterator[str]:

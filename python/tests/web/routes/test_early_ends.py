@@ -214,3 +214,10 @@ def test_a_concurrency_plan_restores_only_the_innermost_default():
     limits.limit("sliding 5/hour", name="api").init_app(app, blueprint=app.blueprints["api"])
     assert passed(app, "/a", lines=TOKEN) == 5
     assert limits.concurrency(1, name="jobs").in_flight("192.0.2.1") == 0
+
+
+def test_the_skip_of_a_view_holds_inside_a_limited_blueprint():
+    own = RateLimit("9/day", name="own", override_defaults=True, skip=lambda: True)
+    app = flask_app(RateLimit("sliding 3/hour"), own, in_blueprint=False)
+    RateLimit("sliding 5/hour", name="api", override_defaults=True).init_app(app, blueprint=app.blueprints["api"])
+    assert guesses(app) == 8
