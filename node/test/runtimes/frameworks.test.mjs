@@ -25,8 +25,7 @@ const APPLICATIONS = {
     output: "build",
     main: "build",
     files: {
-      "vite.config.js": 'import { sveltekit } from "@sveltejs/kit/vite"; export default { plugins: [sveltekit()] };',
-      "svelte.config.js": 'import adapter from "@sveltejs/adapter-node"; export default { kit: { adapter: adapter() } };',
+      "vite.config.js": 'import { sveltekit } from "@sveltejs/kit/vite"; import adapter from "@sveltejs/adapter-node"; export default { plugins: [sveltekit({ adapter: adapter() })] };',
       "src/app.html": "<html><head>%sveltekit.head%</head><body>%sveltekit.body%</body></html>",
       "src/routes/+page.svelte": "<script>let { data } = $props();</script>{data.text}",
       "src/routes/+page.server.js": 'export const load = async ({ fetch }) => ({ text: await (await fetch("/inner")).text() });',

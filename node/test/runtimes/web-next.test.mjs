@@ -24,6 +24,7 @@ const FILES = {
   "package.json": '{ "private": true }',
   "next.config.js": `module.exports = {
     output: "standalone", outputFileTracingRoot: require("node:path").dirname(__dirname), serverExternalPackages: ["ratelimit-rs"],
+    turbopack: {},
     // Only to save time.
     webpack: (config) => ({ ...config, cache: false, optimization: { ...config.optimization, minimize: false } }),
     outputFileTracingExcludes: { "next-server": ["webpack", "typescript", "sharp"].map((name) => "**/node_modules/" + name + "/**") },
@@ -48,7 +49,7 @@ test("Next limits all requests by a middleware, and a route in Redis", { timeout
   const next = join(modules, "next/dist/bin/next");
   const options = { cwd: folder, env: { ...process.env, NEXT_TELEMETRY_DISABLED: "1" } };
   execFileSync(process.execPath, [next, "build"], { ...options, stdio: ["ignore", "ignore", "inherit"] });
-  cpSync(join(folder, ".next/standalone"), deployed, { recursive: true });
+  cpSync(join(folder, ".next/standalone"), deployed, { recursive: true, verbatimSymlinks: true });
   rmSync(folder, { recursive: true });
   const port = await freePort();
   const env = { PORT: port, HOSTNAME: "127.0.0.1" };

@@ -73,8 +73,9 @@ test("plans whose store is built for each request warn, and do not stay in memor
   const handler = rateLimit(plan, { name: "api", key: () => "ada" })(() => new Response());
   for (let call = 0; call < 150; call++) await handler(new Request("http://site/"));
   setFlagsFromString("--expose-gc");
-  for (let round = 0; round < 3; round++) await nextTurn().then(runInNewContext("gc"));
-  assert.ok(stores.filter((store) => store.deref()).length < 10);
+  const alive = () => stores.filter((store) => store.deref()).length;
+  for (let round = 0; round < 100 && alive() >= 10; round++) await new Promise((resolve) => setTimeout(resolve, 50)).then(nextTurn).then(runInNewContext("gc"));
+  assert.ok(alive() < 10);
   assert.equal((await handler(new Request("http://site/"))).status, 429);
   assert.ok(warnings.some(({ code }) => code === "limiter_per_request"));
 });

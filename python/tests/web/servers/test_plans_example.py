@@ -35,7 +35,7 @@ class Deployment:
         self.workers = [stack.enter_context(serve(command, "/", EXAMPLE, **environment)) for _ in range(4)]
 
     def sql(self, statements: str) -> None:
-        with closing(sqlite3.connect(self.directory / "plans.db", PATIENCE_S)) as database:
+        with closing(sqlite3.connect(self.directory / "plans.db", timeout=PATIENCE_S)) as database:
             database.executescript(f"PRAGMA synchronous = OFF; {statements}")
 
     def get(self, path: str, worker: int = 0) -> Answer:
