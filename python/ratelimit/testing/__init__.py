@@ -18,7 +18,7 @@ import datetime
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 # pytest imports this module at every start. `ratelimit.web` is imported on use, because it needs a file that
 # uninstalling the older `ratelimit` package deletes.
@@ -153,7 +153,7 @@ def route_limits(app: object = None) -> "dict[str, list[RateLimit]]":
     return {name: route.enforced() for name, route in unshadowed(_list_routes(app)).items()}
 
 
-def _list_routes(app: object) -> "Iterator[Listed]":
+def _list_routes(app: Any) -> "Iterator[Listed]":
     if app is None and "django" in sys.modules:
         from ..web.django._listing import list_routes as of_django
 

@@ -24,7 +24,7 @@ def with_base(throttle: Any) -> Any:
     if "_with_base" not in vars(throttle):
         from .drf import RateLimitThrottle
 
-        if issubclass(throttle, RateLimitThrottle):
+        if RateLimitThrottle in throttle.__mro__:
             throttle._with_base = throttle
         else:
             throttle._with_base = type(throttle.__name__, (throttle, RateLimitThrottle), {})
