@@ -154,14 +154,14 @@ def route_limits(app: object = None) -> "dict[str, list[RateLimit]]":
 
 
 def _list_routes(app: Any) -> "Iterator[Listed]":
-    if app is None and "django" in sys.modules:
-        from ..web.django._listing import list_routes as of_django
-
-        return of_django()
     if "flask" in sys.modules and isinstance(app, sys.modules["flask"].Flask):
         from ..web.flask._routes import list_routes as of_flask
 
         return of_flask(app)
+    if app is None and "django" in sys.modules:
+        from ..web.django._listing import list_routes as of_django
+
+        return of_django()
     if "starlette" in sys.modules:
         from ..web.asgi._listing import has_routes, list_routes
 
