@@ -134,7 +134,7 @@ impl RateLimitLayer {
     /// Sets whether CORS preflight requests are limited. By default they pass for free, because browsers send them
     /// automatically and a page's script cannot see why one was denied.
     ///
-    /// A request with a body, `Content-Type`, `Cookie` or `Authorization` is not a preflight, and always counts. Set
+    /// A request whose headers announce a body, or that has `Cookie` or `Authorization`, always counts. Set
     /// this if a handler takes all methods and acts on the URL or on other headers, such as an API key.
     #[must_use]
     pub fn count_preflight(self, count_preflight: bool) -> RateLimitLayer {

@@ -1,7 +1,7 @@
 // The plugin with `max` or `timeWindow`, which follows the rules of @fastify/rate-limit.
 import { COMPATIBLE_NAMES, INSTEAD } from "./compatible.js";
 import { type Attached, type Hook, hookOf, type LimitHook } from "./fastify-hook.js";
-import { withOptions } from "./fastify-options.js";
+import { withLimit, withOptions } from "./fastify-options.js";
 import { LIMITED, limitRoutes, type Route, type Scope, WINDOWED } from "./fastify-routes.js";
 import {
   type FastifyLimit,
@@ -36,7 +36,8 @@ export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn):
   app[WINDOWED] = depth;
   const defaults = { ...app[LIMITED], ...plugin };
   const globalName = `global${depth > 1 ? `-${depth}` : ""}${app.prefix}`;
-  const globalHook = isGlobal ? hookOf(sharingMissingKeys(plugin), app, defaults, globalName) : undefined;
+  const hasLimit = isGlobal && isWindowUsable(plugin, warn);
+  const globalHook = hasLimit ? hookOf(sharingMissingKeys(plugin), app, defaults, globalName) : undefined;
 
   function hooksOf({ own, scope, name }: Route): Hook[] {
     if (own === undefined || own === null) return globalHook ? [globalHook] : [];
@@ -56,6 +57,17 @@ export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn):
 
   limitRoutes(app, warn, hooksOf);
   return globalHook?.limit;
+}
+
+/** Warns of a form that only the other plugin takes. Released versions start with it, and give the same code. */
+function isWindowUsable({ max, timeWindow }: WindowedLimit, warn: Warn): boolean {
+  try {
+    withLimit({ max, timeWindow });
+    return true;
+  } catch (error) {
+    warn("missing_limit", `routes without their own limit are not limited: ${(error as Error).message}`);
+    return false;
+  }
 }
 
 /** Not an error, because released versions start with any option beside `max`. */
@@ -79,6 +91,11 @@ function merged(plugin: WindowedLimit, route: Partial<FastifyLimit>): FastifyOpt
   // A plan function may return a limiter too.
   if (!isLimiter(route.limit) && typeof route.limit !== "function") names.push(...OF_THE_LIMITER);
   if (Object.keys(pick(route, OF_THE_KEY)).length === 0) names.push(...OF_THE_KEY);
+  // The subnet applies only to the default key, so it must not replace the plugin's own.
+  const pluginKey = pick(plugin, ["key", "keyGenerator"]);
+  if (route.key === undefined && route.keyGenerator === undefined && Object.keys(pluginKey).length > 0) {
+    return { ...route, ...pick(plugin, names), ...pick(route), ...pluginKey, ipv6Subnet: undefined };
+  }
   return { ...route, ...pick(plugin, names), ...pick(route) };
 }
 

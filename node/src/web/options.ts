@@ -157,7 +157,7 @@ export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
    * allowed, with a warning the first time.
    */
   readonly onMissingKey?: "allow" | "deny" | undefined;
-  /** Also counts CORS preflights. One with a body, `Cookie` or `Authorization` always counts. Defaults to `false`. */
+  /** Also counts CORS preflights. One with credentials, or headers for a body, always counts. Defaults to `false`. */
   readonly countPreflight?: boolean | undefined;
   /**
    * How long a key is blocked once it exceeds the limit, in milliseconds. By default there is no lockout. Ignored if

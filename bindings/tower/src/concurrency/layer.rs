@@ -53,7 +53,7 @@ impl ConcurrencyLayer {
 
     /// Sets whether CORS preflight requests take a place. By default they do not.
     ///
-    /// A request with a body, `Content-Type`, `Cookie` or `Authorization` is not a preflight, and always counts. Set
+    /// A request whose headers announce a body, or that has `Cookie` or `Authorization`, always counts. Set
     /// this if a handler takes all methods and acts on the URL or on other headers, such as an API key.
     #[must_use]
     pub fn count_preflight(self, count_preflight: bool) -> ConcurrencyLayer {

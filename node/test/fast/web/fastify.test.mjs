@@ -179,3 +179,17 @@ test("a wrong max or timeWindow is an error that names it", async () => {
     assert.throws(() => app.get("/", limited({ max, timeWindow: 1000 }), hello), /max is /);
   }
 });
+
+test("a plugin whose max or timeWindow takes the key still starts, and warns", async () => {
+  for (const name of ["max", "timeWindow"]) {
+    const app = await Fastify().register(rateLimit, { [name]: (_request, _key) => 1 });
+    assert.deepEqual(await statuses(app.get("/", limited(ONE), hello), "/", "/"), [200, 429]);
+    expectWarnings(new RegExp(`^missing_limit: .*${name} is `));
+  }
+});
+
+test("a route with only ipv6Subnet keeps the plugin's key", async () => {
+  const app = await Fastify().register(rateLimit, { max: 1, clock: () => 0, keyGenerator: () => "ada" });
+  app.get("/", limited({ max: 1, ipv6Subnet: 48 }), hello);
+  assert.deepEqual(await statuses(app, "/", { url: "/", remoteAddress: "192.0.2.2" }), [200, 429]);
+});
