@@ -18,6 +18,9 @@ jobs:
     uses: ./.github/workflows/release-gate.yml
 
   package:
+    # The first release is published by hand from these artifacts, so a failed gate must leave none. A manual run skips it.
+    needs: gate
+    if: ${{ !cancelled() && (needs.gate.result == 'success' || !startsWith(github.ref, 'refs/tags/v')) }}
     runs-on: ubuntu-24.04
     outputs:
       platforms: ${{ steps.platforms.outputs.matrix }}
@@ -40,6 +43,7 @@ jobs:
 
   addon:
     needs: package
+    if: ${{ !cancelled() && needs.package.result == 'success' }}
     runs-on: ${{ matrix.runner }}
     # If an optional addon fails, the release goes on without it, and that platform uses WebAssembly.
     continue-on-error: ${{ matrix.optional }}

@@ -31,4 +31,4 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
-      - run: make --keep-going check-licenses check-crates
+      - run: make --keep-going check-licenses check-crates check-sdist
