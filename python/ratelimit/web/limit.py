@@ -75,8 +75,8 @@ class RateLimit:
         on_missing_key (str): What happens to a request without a key: `"allow"` lets it through, `"deny"` responds with
             403. By default it is allowed, and a warning is logged once.
         count_preflight (bool): Whether CORS preflights count. Set it if a handler takes all methods, and acts on the
-            URL or on a header such as an API key. A request with a body, `Cookie` or `Authorization` always counts.
-            Defaults to False.
+            URL or on a header such as an API key. A request whose headers announce a body, or that has `Cookie` or
+            `Authorization`, always counts. Defaults to False.
         dry_run (bool): Whether to count and log denials without enforcing them. Defaults to False.
         fields (str): The headers to send: `"standard"` (`RateLimit` and `RateLimit-Policy`, the default), `"legacy"`
             (also `X-RateLimit-*`) or `"off"` (only `Retry-After`).

@@ -44,7 +44,8 @@ class Options(TypedDict, total=False):
     """
     count_preflight: bool
     """Whether CORS preflights count. Set it if a handler takes all methods, and acts on the URL or on a header such as
-    an API key. A request with a body, `Cookie` or `Authorization` always counts. Defaults to False.
+    an API key. A request whose headers announce a body, or that has `Cookie` or `Authorization`, always counts.
+    Defaults to False.
     """
     dry_run: bool
     """Whether to count and log denials without enforcing them. Defaults to False."""

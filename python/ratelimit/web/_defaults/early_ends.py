@@ -58,7 +58,8 @@ class EarlyEnds:
     async def count(self, default: Rule, request: Request, previewed: Exchange | None, status: int) -> None:
         """Counts a request that has ended early. An error must not discard its response."""
         if default.has_functions():
-            # Now they may give another key than `deny` would get, or miss the body. So call them ahead from now on.
+            # After authentication, a key function may return another key or find the body consumed. So later requests
+            # on this route call it beforehand.
             self._watch(request, monotonic() + WATCH_S)
         if previewed is None:
             previewed = await preview(default, request, is_ahead=False)
