@@ -94,6 +94,24 @@ class Check(NamedTuple):
     cost: int
 
 
+class Preview(NamedTuple):
+    """How a default limit would count a request that ends early."""
+
+    check: Check | None
+    """None if it would not count the request."""
+    lacks_key: bool
+    """Whether it would deny the request for having no key."""
+
+
+class ReplacedDefault(NamedTuple):
+    """A default limit that is deferred until the request reaches the limit of its route."""
+
+    limit: "RateLimit"
+    request: Request
+    preview: Preview | None
+    """None unless the route is watched for early ends."""
+
+
 class Exchange(Charges):
     """Collects the decisions for one request. The outermost limit creates it, and inner limits add to it."""
 
@@ -102,8 +120,8 @@ class Exchange(Charges):
     withdrawn: tuple[Withdrawn, ...] = ()
     has_default = False
     """Whether an overridable application-wide limit applies."""
-    replaced: "tuple[tuple[RateLimit, Request, Exchange | None], ...]" = ()
-    """The default limits that have stood back for a limit which the request has not reached, each with its preview."""
+    replaced: tuple[ReplacedDefault, ...] = ()
+    """The default limits that are deferred to a limit which the request has not reached."""
     declined: tuple[object, ...] = ()
     """The limits that were expected to replace the defaults, but have selected a concurrency limit."""
     selected: object = None
@@ -166,9 +184,9 @@ class Exchange(Charges):
         """Counts a request that has not reached the limit which replaces its defaults. A denied one costs nothing."""
         replaced, self.replaced = self.replaced, ()
         if self.denial is None:
-            for default, request, previewed in replaced:
-                request.end(can_wait)
-                await default._early_ends.count(default._rule, request, previewed, status)
+            for default in replaced:
+                default.request.end(can_wait)
+                await default.limit._early_ends.count(default.limit._rule, default.request, default.preview, status)
 
     def finalize(self) -> list[HeaderPair]:
         """Records that the response has started, and returns its rate limit headers."""

@@ -8,7 +8,7 @@ from .._concurrency import Concurrency
 from .._limiter import Limiter
 from .._shared import SharedLimiter
 from ._charges import warn_of_reset
-from ._defaults import effect_of, override, stand_back
+from ._defaults import defer_default, effect_of, override
 from ._defaults.early_ends import EarlyEnds
 from ._function import Callback
 from ._limiters import Limiters, Policies
@@ -345,7 +345,7 @@ class RateLimit:
                 exchange.has_default = True
             return self._apply(request, exchange)
         if effect == "replaced":
-            return stand_back(self, request, exchange)
+            return defer_default(self, request, exchange)
         if effect == "off":
             exchange.reached.append(self)
         return self._rule.bypass(exchange)

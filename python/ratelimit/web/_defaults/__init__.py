@@ -7,7 +7,7 @@ from ..._concurrency import Concurrency
 from ..._handle import Handle
 from .._report import report_once
 from .._request import Request
-from ..exchange import Denial, Exchange
+from ..exchange import Denial, Exchange, ReplacedDefault
 from ..routes import Marks
 from .early_ends import preview
 
@@ -39,7 +39,7 @@ def effect_of(limit: "RateLimit", request: Request, is_default: bool) -> Effect:
     return "applies"
 
 
-async def stand_back(default: "RateLimit", request: Request, exchange: Exchange) -> Denial | None:
+async def defer_default(default: "RateLimit", request: Request, exchange: Exchange) -> Denial | None:
     """Leaves a request to the limits of its route. Until it reaches one, the default stays in `exchange.replaced`."""
     route, rule = request.route(), default._rule
     if exchange.declined and are_all_declined(request, exchange):
@@ -48,12 +48,12 @@ async def stand_back(default: "RateLimit", request: Request, exchange: Exchange)
         previewed = None
         if default._early_ends.is_watched(route.name):
             previewed = await preview(rule, request, is_ahead=True)
-            if denial := await default._early_ends.deny(previewed.previewed, request, exchange):
+            if denial := await default._early_ends.deny(previewed.check, request, exchange):
                 return denial
         # A blueprint's limit replaces the application's for early ends too.
         if default._override_defaults and isinstance(rule.limit, Handle):
-            take_over(default, exchange)
-        exchange.replaced += ((default, request, previewed),)
+            drop_deferred(default, exchange)
+        exchange.replaced += (ReplacedDefault(default, request, previewed),)
     rule.reserve_names(exchange)
     return None
 
@@ -65,7 +65,7 @@ def override(limit: "RateLimit", request: Request, exchange: Exchange) -> Corout
         report_once(NOT_REPLACED)
     if rule.has_plans and "override_defaults" in rule.of_group:
         return override_by_plan(limit, request, exchange)
-    take_over(limit, exchange)
+    drop_deferred(limit, exchange)
     return rule.decide(request, exchange, (limit,))
 
 
@@ -74,25 +74,24 @@ async def override_by_plan(limit: "RateLimit", request: Request, exchange: Excha
     exchange.selected = None
     denial = await limit._rule.decide(request, exchange, (limit,))
     if not isinstance(exchange.selected, Concurrency):
-        take_over(limit, exchange)
+        drop_deferred(limit, exchange)
         return denial
     exchange.declined += (limit,)
     # Innermost first, because a blueprint's limit replaces the application's in turn.
     for replaced in reversed(exchange.replaced):
-        default, of_default, _ = replaced
-        if denial is None and replaced in exchange.replaced and are_all_declined(of_default, exchange):
+        if denial is None and replaced in exchange.replaced and are_all_declined(replaced.request, exchange):
             exchange.replaced = tuple(other for other in exchange.replaced if other is not replaced)
-            default._rule.release_names(exchange)
-            denial = await default._apply(request, exchange)
+            replaced.limit._rule.release_names(exchange)
+            denial = await replaced.limit._apply(request, exchange)
     return denial
 
 
-def take_over(limit: "RateLimit", exchange: Exchange) -> None:
-    """Dismisses the defaults that have stood back for this limit."""
+def drop_deferred(limit: "RateLimit", exchange: Exchange) -> None:
+    """Drops the defaults that were deferred to this limit."""
     replaced, exchange.replaced = exchange.replaced, ()
-    for default, request, previewed in replaced:
-        if limit not in request.route().overriding:
-            exchange.replaced += ((default, request, previewed),)
+    for default in replaced:
+        if limit not in default.request.route().overriding:
+            exchange.replaced += (default,)
 
 
 def is_any_reached(request: Request, exchange: Exchange) -> bool:

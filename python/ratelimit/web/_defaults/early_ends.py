@@ -17,7 +17,7 @@ from .._limiters import only_counts
 from .._report import report_once
 from .._request import Request
 from .._rule import Rule
-from ..exchange import Check, Denial, Exchange
+from ..exchange import Check, Denial, Exchange, Preview
 
 KEY_PREFIX = "unreached"
 WATCH_S = 3600
@@ -55,7 +55,7 @@ class EarlyEnds:
             return None
         return await check.rule.deny(request, exchange, (check.terms, decision), check.key)
 
-    async def count(self, default: Rule, request: Request, previewed: Exchange | None, status: int) -> None:
+    async def count(self, default: Rule, request: Request, previewed: Preview | None, status: int) -> None:
         """Counts a request that has ended early. An error must not discard its response."""
         if default.has_functions():
             # After authentication, a key function may return another key or find the body consumed. So later requests
@@ -65,11 +65,11 @@ class EarlyEnds:
             previewed = await preview(default, request, is_ahead=False)
         if await is_skipped(request):
             return
-        if previewed.denial is not None:
+        if previewed.lacks_key:
             report_once(NOT_COUNTED.format(default.name, "they have no key"))
         try:
-            if previewed.previewed is not None:
-                await self._charge(previewed.previewed, request, status)
+            if previewed.check is not None:
+                await self._charge(previewed.check, request, status)
         except Exception as error:
             report_once(NOT_COUNTED.format(default.name, f"its limiter raised {type(error).__name__}"), error)
 
@@ -102,8 +102,8 @@ class EarlyEnds:
         self._routes[route] = max(until, self._routes.get(route, 0))
 
 
-async def preview(default: Rule, request: Request, is_ahead: bool) -> Exchange:
-    """Returns an exchange whose `previewed` is the default's check with the key for early ends, if it has one."""
+async def preview(default: Rule, request: Request, is_ahead: bool) -> Preview:
+    """Returns how a default would check a request, with the key for early ends."""
     exchange = Exchange()
     exchange.is_preview = True
     try:
@@ -115,13 +115,13 @@ async def preview(default: Rule, request: Request, is_ahead: bool) -> Exchange:
             key = snapshot((KEY_PREFIX, *parts))
             # Raises here for a key such as a list.
             hash(key)
-            exchange.previewed = Check(check.rule, check.limiter, check.terms, key, check.cost)
+            check = Check(check.rule, check.limiter, check.terms, key, check.cost)
     except Exception as error:
         # The default does not apply to this route, so it must not fail the request.
-        exchange.previewed = None
+        check = None
         if is_ahead:
             report_once(NOT_COUNTED.format(default.name, f"one of its functions raised {type(error).__name__}"), error)
-    return exchange
+    return Preview(check, lacks_key=exchange.denial is not None)
 
 
 async def is_skipped(request: Request) -> bool:
