@@ -94,15 +94,6 @@ class Charges:
                 finally:
                     await self.roll_back(can_wait)
 
-    async def release(self) -> None:
-        """Releases all places, even if the task is cancelled while one release is in flight."""
-        try:
-            for lease in self.leases:
-                await lease.arelease()
-        finally:
-            for lease in self.leases:
-                lease.abandon()
-
     async def refund_by_status(self, status: int, can_wait: bool) -> None:
         """Applies each limit's `refund_if` to the handler's response. The refunds are then due."""
         for charge in self.charges:

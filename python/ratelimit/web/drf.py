@@ -12,12 +12,13 @@ from rest_framework.settings import api_settings
 from rest_framework.throttling import BaseThrottle
 
 from .._concurrency.lease import Lease
-from ._function import run
+from ._function import is_loop_running, run
 from ._limiters import only_counts
 from ._report import report_once
 from ._request import carrier
 from ._targets import wrong_target
 from .django import DjangoRequest, response_of
+from .django._leases import release_after_view
 from .django._routes import class_and_action
 from .exchange import NAME, Denial, Exchange, Withdrawn
 from .limit import RateLimit
@@ -45,11 +46,31 @@ class ThrottledRequest(DjangoRequest):
             for name in ("finalize_response", "raise_uncaught_exception"):
                 if method := getattr(self.view, name, None):
                     setattr(self.view, name, functools.partial(release_before, lease, method))
+        elif not carrier(self._given)[NAME].is_in_django and self.is_on_way_in():
+            release_with_response(self.view, self._given)
 
 
 def release_before(lease: Lease, method: Any, /, *args: Any, **options: Any) -> Any:
     lease.release()
     return method(*args, **options)
+
+
+def release_with_response(view: Any, request: Request) -> None:
+    """Does the work of Django's middleware if that is missing."""
+    finalize, raise_uncaught = view.finalize_response, view.raise_uncaught_exception
+
+    def end_view(response: Any) -> Any:
+        # An async view must not block its event loop.
+        if not is_loop_running():
+            run(release_after_view(request, response, False))
+        return response
+
+    def raise_uncaught_exception(raised: Exception) -> Any:
+        end_view(None)
+        return raise_uncaught(raised)
+
+    view.finalize_response = lambda *args, **options: end_view(finalize(*args, **options))
+    view.raise_uncaught_exception = raise_uncaught_exception
 
 
 class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework has no types.

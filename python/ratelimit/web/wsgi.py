@@ -4,10 +4,11 @@ from collections.abc import Callable, Iterable, MutableMapping
 from http import HTTPStatus
 from typing import Any, TypeAlias
 
+from .._concurrency.lease import Lease
 from .._guard import RateLimited
 from ..exception import RateLimitException
 from ._function import run
-from ._held_body import holding, release
+from ._held_body import BodyLength, holding, release
 from ._request import EnvironRequest
 from ._rule import Rule
 from ._targets import check_target
@@ -46,18 +47,30 @@ class WsgiMiddleware:
         try:
             if exchange.leases is outer:
                 return self.app(environ, start_response)
-            own = exchange.leases[len(outer) :]
-            try:
-                return holding(self.app(environ, start_response), own)
-            except BaseException:
-                release(own)
-                raise
+            return call_holding(self.app, environ, start_response, exchange.leases[len(outer) :])
         except Exception as raised:
             run(exchange.flush(False))
             if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
                 raise
             denial = exchange.deny_raised(raised, EnvironRequest(environ, environ))
             return respond(denial, environ, start_response)
+
+
+def call_holding(
+    app: App, environ: Environ, start_response: StartResponse, leases: tuple[Lease, ...]
+) -> Iterable[bytes]:
+    """Calls an application, and hands the leases over to its body."""
+    length = BodyLength()
+
+    def start_and_measure(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
+        length.expect(int(status[:3]), headers)
+        return start_response(status, headers, *exc_info)
+
+    try:
+        return holding(app(environ, start_and_measure), leases, length)
+    except BaseException:
+        release(leases)
+        raise
 
 
 def require_no_routes(rule: Rule, where: str) -> None:

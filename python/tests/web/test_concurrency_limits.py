@@ -1,4 +1,4 @@
-"""Concurrency limits in the middleware and in groups. `test_streams.py` has the real servers."""
+"""Concurrency limits in the middleware and in groups. `servers/` has the tests with real servers."""
 
 import asyncio
 import gc
@@ -9,14 +9,17 @@ from typing import Any
 import flask
 import httpx
 import pytest
-from fastapi import FastAPI, WebSocket, WebSocketDisconnect
+from fastapi import BackgroundTasks, FastAPI, WebSocket, WebSocketDisconnect
 from fastapi.responses import StreamingResponse
 from fastapi.testclient import TestClient
 from interpreter import said
 
 from ratelimit import Concurrency
 from ratelimit.testing import clear_limits, limits_off
-from ratelimit.web import Limits, RateLimit
+from ratelimit.web import Limits, RateLimit, RateLimitMiddleware
+
+FILE = bytes(100_000)
+"""Longer than the one chunk that a test client reads by itself."""
 
 
 @pytest.fixture(autouse=True)
@@ -37,7 +40,7 @@ def client_of(*limits: RateLimit, is_wsgi: bool = False) -> Any:
     app.add_url_rule("/", "plain", ada)
     app.add_url_rule("/fail", "fail", lambda: 1 / 0)
     app.add_url_rule("/stream", "stream", lambda: flask.Response(flask.stream_with_context(iter("abc"))))
-    app.add_url_rule("/file", "file", lambda: flask.send_file(io.BytesIO(b"abc"), "text/plain"))
+    app.add_url_rule("/file", "file", lambda: flask.send_file(io.BytesIO(FILE), "text/plain"))
     for limit in limits:
         if is_wsgi:
             app.wsgi_app = limit.wsgi(app.wsgi_app)
@@ -51,14 +54,81 @@ def test_every_kind_of_wsgi_response_frees_its_place(is_wsgi: bool) -> None:
     jobs = Concurrency(1)
     client = client_of(RateLimit(jobs, key=ada), is_wsgi=is_wsgi)
     assert [client.get("/").status_code for _ in range(2)] == [200, 200]
-    for path in ("/stream", "/file"):
+    for path, body in ("/stream", b"abc"), ("/file", FILE):
         with client.get(path) as response:
             assert (response.status_code, jobs.in_flight("ada")) == (200, 1)
-        assert client.get(path).data == b"abc"
+        assert client.get(path).data == body
         assert client.head(path, buffered=True).status_code == 200
     with pytest.raises(ZeroDivisionError):
         client.get("/fail")
     assert jobs.in_flight("ada") == 0
+
+
+@pytest.mark.parametrize("is_wsgi", [False, True])
+@pytest.mark.parametrize("method", ["GET", "HEAD"])
+def test_an_error_page_frees_its_place_before_it_is_closed(method: str, is_wsgi: bool) -> None:
+    jobs = Concurrency(1)
+    client = client_of(RateLimit(jobs, key=ada), is_wsgi=is_wsgi)
+    app = client.application
+    app.testing = False
+    app.add_url_rule("/<int:status>", "abort", lambda status: flask.abort(status))
+    app.register_error_handler(403, lambda error: error)
+    app.register_error_handler(409, lambda _: ("conflict", 409))
+    # Dropping a response would free its place too.
+    responses = [client.open(path, method=method) for path in ("/400", "/403", "/409", "/none", "/fail", "/")]
+    assert [response.status_code for response in responses] == [400, 403, 409, 404, 500, 200]
+
+
+def test_flask_holds_a_place_for_the_response_that_it_sends() -> None:
+    pytest.importorskip("blinker", reason="NOT RUN: needs Flask's signals")
+    jobs, replaced = Concurrency(1), []
+    client = client_of(RateLimit(jobs, key=ada))
+
+    @client.application.after_request
+    def swap(response: flask.Response) -> flask.Response:
+        replaced.append(response)
+        return flask.Response(iter("abc") if response.is_sequence else "abc")
+
+    assert (client.get("/file").status_code, jobs.in_flight("ada")) == (200, 0)
+    with client.get("/"):
+        assert jobs.in_flight("ada") == 1
+
+
+def test_a_body_with_a_length_holds_its_place_until_its_last_chunk_without_reading_ahead() -> None:
+    jobs, produced = Concurrency(1), []
+
+    def app(_: Any, start_response: Any) -> Iterator[bytes]:
+        start_response("200 OK", [("Content-Length", "2")])
+        for chunk in b"a", b"", b"b":
+            produced.append(chunk)
+            yield chunk
+        produced.append(b"end")
+
+    body = RateLimit(jobs, key=ada).wsgi(app)({"REQUEST_METHOD": "HEAD"}, lambda *_: None)
+    assert [(len(produced), jobs.in_flight("ada")) for _ in body] == [(1, 1), (2, 1), (3, 0)]
+
+
+def test_asgi_releases_before_the_last_byte_only_if_the_application_has_ended() -> None:
+    jobs, app, held = Concurrency(1), FastAPI(), []
+    app.add_middleware(RateLimitMiddleware, limit=jobs, key=ada)
+
+    @app.get("/background")
+    def background(tasks: BackgroundTasks) -> None:
+        tasks.add_task(lambda: held.append(jobs.in_flight("ada")))
+
+    app.get("/denied")(Concurrency(0).hold("ada")(ada))
+
+    async def server(scope: Any, receive: Any, send: Any) -> None:
+        async def record(message: Any) -> None:
+            if message["type"] == "http.response.body":
+                held.append(jobs.in_flight("ada"))
+            await send(message)
+
+        await app(scope, receive, record)
+
+    assert (TestClient(server).get("/background").status_code, held) == (200, [1, 1])
+    held.clear()
+    assert (TestClient(server).get("/denied").status_code, held) == (429, [0])
 
 
 @pytest.mark.parametrize("has_middleware", [False, True])
@@ -113,6 +183,38 @@ def test_django_frees_the_places_of_throttles_and_of_views_in_tests() -> None:
             print(int(get("/").content), jobs.in_flight("ada"))
     """
     assert said(program).split() == ["1", "0"] * 3
+
+
+@pytest.mark.parametrize("middleware", [[], ["ratelimit.web.django.RateLimitMiddleware"]])
+def test_django_holds_a_place_for_all_work_of_a_view_and_frees_it_after_an_error(middleware: list[str]) -> None:
+    program = f"""
+        import contextlib, gc, logging, django
+        from django.conf import settings
+        settings.configure(ROOT_URLCONF="__main__", MIDDLEWARE={middleware}, DEBUG_PROPAGATE_EXCEPTIONS=True)
+        django.setup(); gc.disable(); logging.disable()
+        from django import http, test, urls
+        from django.template.response import SimpleTemplateResponse
+        from ratelimit import Concurrency
+        from ratelimit.web import RateLimit
+        jobs = Concurrency(1)
+        limit = RateLimit(jobs, key=lambda: "ada")
+        held = lambda: str(jobs.in_flight("ada"))
+        class Page(SimpleTemplateResponse):
+            rendered_content = property(lambda self: held())
+        helper = limit.django(lambda request: http.HttpResponse())
+        urlpatterns = [
+            urls.path("page", limit.django(lambda request: Page("page"))),
+            urls.path("stream", limit.django(lambda request: http.StreamingHttpResponse(held() for _ in "a"))),
+            urls.path("helper", lambda request: helper(request) and http.HttpResponse(held())),
+            urls.path("fail", limit.django(lambda request: 1 / 0)),
+        ]
+        for path in "/page", "/stream", "/helper":
+            print(int(test.Client().get(path).getvalue()), held())
+        with contextlib.suppress(ZeroDivisionError):
+            test.Client().get("/fail")
+        print(held())
+    """
+    assert said(program).split() == ["1", "0"] * 3 + ["0"]
 
 
 def test_denials_roll_back_in_both_directions() -> None:

@@ -12,6 +12,7 @@ from ..._guard import RateLimited
 from ..._limiter import Limiter
 from ..._shared import SharedLimiter
 from ...exception import RateLimitException
+from .._held_body import arelease
 from .._report import report_once
 from .._request import ScopeRequest
 from .._targets import check_target
@@ -233,6 +234,8 @@ class RateLimitMiddleware:
             if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
                 await exchange.count_early_end(500, True)
                 raise
+            # Only here has the application ended before the last byte. Otherwise a background task may follow it.
+            await arelease(exchange.leases)
             denial = exchange.deny_raised(raised, ScopeRequest(scope))
             await self._responder(denial, scope)(scope, receive, send)
         else:
@@ -245,7 +248,7 @@ class RateLimitMiddleware:
                     exchange.stop_flushing()
                 scope[FINISHED] = scope.pop(NAME, None)
                 if exchange.leases:
-                    await exchange.release()
+                    await arelease(exchange.leases)
 
     def _responder(self, denial: Denial, scope: Scope) -> App:
         """Returns the application that sends a denial, through the 429 handler if there is one."""

@@ -17,7 +17,7 @@ from ..._concurrency.lease import Lease
 from ..._guard import RateLimited
 from ...exception import RateLimitException
 from .._function import run
-from .._held_body import release
+from .._held_body import arelease, release
 from .._report import report_once
 from .._request import EnvironRequest, Header, ScopeRequest, carrier
 from .._targets import FOR_ONE_VIEW
@@ -25,7 +25,7 @@ from ..exchange import NAME, Denial, Exchange, Withdrawn, as_text
 from ..group import Limits
 from ..limit import RateLimit
 from ..routes import NO_ROUTE, Route
-from ._leases import release_with
+from ._leases import release_after_view, release_with
 from ._ninja_order import watch_order
 from ._results import Results, clear_suspicion, is_suspect, results_of, suspect, warn_of_helper
 from ._routes import (
@@ -66,6 +66,10 @@ class DjangoRequest(EnvironRequest):
 
     def stays_default(self) -> bool:
         return type(self) is DjangoRequest
+
+    def surrounds_view(self) -> bool:
+        """Returns whether the request's view has ended once the code inside this limit has."""
+        return True
 
     def release_at_end(self, lease: Lease) -> None:
         # REST framework wraps Django's request.
@@ -108,6 +112,9 @@ class DecoratedRequest(DjangoRequest):
     def is_on_way_in(self) -> bool:
         # Without a resolved URL no handler is running: the caller is a middleware, or a test of a view.
         return getattr(self._given, "resolver_match", None) is None or self.recognize() in (Role.ENTRY, Role.OPERATION)
+
+    def surrounds_view(self) -> bool:
+        return self.recognize() is Role.ENTRY
 
     def warn_of_data(self, has_middleware: bool) -> None:
         """Warns at the function's first result that is not a response."""
@@ -319,7 +326,14 @@ async def handle_request(
                 await exchange.refund(response.status_code, can_wait)
             for name, value in exchange.merge(as_text(exchange.finalize()), response.items()):
                 response[name] = value
+        if exchange.leases and not is_nested and checked.surrounds_view():
+            await release_after_view(request, response, can_wait)
         return response
+    except Exception:
+        # A disconnect is a cancellation instead, which a sync view outlives.
+        if exchange.leases and not is_nested and checked.surrounds_view():
+            await release_after_view(request, None, can_wait)
+        raise
     finally:
         exchange.is_in_django = is_nested
         if is_outermost:
@@ -329,7 +343,7 @@ async def handle_request(
             # A test has called the view directly, so nobody will close the request.
             if exchange.leases and decorated and getattr(request, "resolver_match", None) is None:
                 if can_wait:
-                    await exchange.release()
+                    await arelease(exchange.leases)
                 else:
                     release(exchange.leases)
 

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 from typing import Any, ParamSpec, TypeVar, cast
 
 from flask import Blueprint, Flask, Response, after_this_request, current_app, g, has_request_context, request
-from flask.signals import request_started, request_tearing_down
+from flask.signals import request_finished, request_started, request_tearing_down
 from flask.views import View
 from werkzeug.exceptions import HTTPException, TooManyRequests
 
@@ -20,13 +20,14 @@ from ..._concurrency.lease import Lease
 from ..._guard import RateLimited
 from ...exception import RateLimitException
 from .._function import is_loop_running, run
-from .._held_body import holding, release
+from .._held_body import release
 from .._report import report_once
 from .._request import EnvironRequest
 from .._targets import FOR_ONE_VIEW
 from ..exchange import NAME, NAMES, Denial, Exchange, Withdrawn, as_text
 from ..limit import RateLimit
 from ..routes import Route, handler_of, undecorated
+from ._leases import LEASES, hold_during_final_stream, hold_during_stream
 from ._routes import add_command, describe_hook, marks_of, route_of
 
 P = ParamSpec("P")
@@ -36,9 +37,6 @@ wrappers: "weakref.WeakKeyDictionary[Any, weakref.ref[Any]]" = weakref.WeakKeyDi
 """Maps each function decorated with `limit.flask` to its rate-limited wrapper."""
 checked_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
 bypassing_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
-
-LEASES = "_ratelimit_leases"
-"""Where `g` keeps the leases until a body takes them. A request context that is copied to a thread has another `g`."""
 
 HAS_SIGNALS = hasattr(request_started, "receivers")
 """Before Flask 2.3, signals need the optional package blinker."""
@@ -70,16 +68,12 @@ class FlaskRequest(EnvironRequest):
 
     def release_at_end(self, lease: Lease) -> None:
         g.setdefault(LEASES, []).append(lease)
-        after_this_request(hold_during_stream)
-        if not HAS_SIGNALS:
+        if HAS_SIGNALS:
+            # Unlike a hook, it sees the final response: `after_request` may replace one, or fail.
+            request_finished.connect(hold_during_final_stream)
+        else:
+            after_this_request(hold_during_stream)
             replace_signals(cast(Any, current_app)._get_current_object())
-
-
-def hold_during_stream(response: Response) -> Response:
-    """Hands the leases over to a streamed body. Werkzeug would skip `call_on_close` for a file."""
-    if not response.is_sequence and LEASES in g:
-        response.response = holding(response.response, g.pop(LEASES))
-    return response
 
 
 class RefusedRequest(TooManyRequests):
