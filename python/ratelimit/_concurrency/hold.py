@@ -10,6 +10,7 @@ from .._decorate import async_generator_within
 from .._guard import require
 from .._ratelimit import Decision, _Handle
 from .lease import Lease
+from .streams import warn_if_stream
 
 if TYPE_CHECKING:
     from . import Concurrency
@@ -69,6 +70,7 @@ class Hold:
             if inspect.iscoroutine(result) or (hides_generator and inspect.isgenerator(result)):
                 result.close()
             elif not (inspect.isasyncgen(result) or (hides_generator and isinstance(result, FROM_CONTEXTMANAGER))):
+                warn_if_stream(function, result)
                 return result
             advice = "put @jobs.hold(key) directly above the `def` that does the work"
             raise TypeError(f"function returned {type(result).__name__}, which would run without a place: {advice}")
@@ -79,7 +81,9 @@ class Hold:
 
         async def coroutine(*args: Any, **options: Any) -> Any:
             async with self._of_call(args, options):
-                return await function(*args, **options)
+                result = await function(*args, **options)
+            warn_if_stream(function, result)
+            return result
 
         forms = function, type(function).__call__
         if any(map(inspect.isasyncgenfunction, forms)):
