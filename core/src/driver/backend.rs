@@ -79,6 +79,8 @@ pub struct Profile {
     pub has_quotas: bool,
     /// Whether the store has [`Query::Usage`].
     pub has_usage: bool,
+    /// Whether the store has [`Query::Lease`].
+    pub has_lease_ids: bool,
     /// How many keys of one `check_many` may be in flight on the store's connections. A healthy store decides that many
     /// in a small part of a deadline.
     pub chunk_keys: usize,
@@ -89,7 +91,7 @@ impl Profile {
     #[must_use]
     pub fn new(capabilities: Capabilities, transport: Transport) -> Profile {
         let has_quotas = !matches!(capabilities, Capabilities::OnlyCounts);
-        Profile { capabilities, transport, has_quotas, has_usage: has_quotas, chunk_keys: 1_024 }
+        Profile { capabilities, transport, has_quotas, has_usage: has_quotas, has_lease_ids: false, chunk_keys: 1_024 }
     }
 }
 
@@ -191,6 +193,7 @@ impl Backend for Limiter {
             Query::Usage { key, policy } => {
                 Ok(Reply::Decision(self.usage_of(key, at_ms.unwrap_or_else(|| self.clock().now_ms()), policy)))
             }
+            Query::Lease { .. } => Err(Failure::no_lease_ids()),
         })
     }
 

@@ -70,7 +70,7 @@ impl Backend for Disabled {
             Query::Apply(Operation::Block { .. }) => allowed(self.strictest, 1),
             Query::Apply(Operation::Remaining(_)) => Reply::Count(self.limits[usize::from(self.strictest)].into()),
             Query::Apply(Operation::Clear) => Reply::Done,
-            Query::Apply(_) => Reply::Count(0),
+            Query::Apply(_) | Query::Lease { .. } => Reply::Count(0),
         }))
     }
 }

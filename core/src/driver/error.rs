@@ -74,6 +74,12 @@ impl Failure {
         Failure::Silence("the deadline passed before the call was sent".into())
     }
 
+    /// Returns the failure of a [`Query::Lease`](super::Query::Lease) in a store without IDs.
+    #[must_use]
+    pub fn no_lease_ids() -> Failure {
+        Failure::Error("the store has no lease IDs".into())
+    }
+
     /// Returns whether the store works.
     #[must_use]
     pub fn is_busy(&self) -> bool {

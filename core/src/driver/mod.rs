@@ -67,7 +67,7 @@ pub use in_memory::InMemory;
 pub use limit::Limit;
 pub use member::Member;
 pub use names::{decimal, hex, identity, plain_letters};
-pub use query::Query;
+pub use query::{LeaseAction, LeaseId, Query};
 pub use settings::{DEFAULT_DEADLINE_MS, OnFailure, Settings};
 pub use stored_key::StoredKey;
 pub use supervisor::Supervisor;

@@ -90,6 +90,7 @@ impl Backend for ClusterBackend {
             driver::Query::Usage { key, policy } => {
                 self.call(Operation::Usage { key: StoredKey::new(key), limits: self.limits.clone(), policy }, times)
             }
+            driver::Query::Lease { .. } => Box::pin(std::future::ready(Err(driver::Failure::no_lease_ids().into()))),
         })
     }
 

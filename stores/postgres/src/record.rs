@@ -76,7 +76,8 @@ impl Record {
                     Reply::Count(state.give_back(&decision, at_ms, back).into())
                 }
                 // These never reach a run.
-                Query::Apply(Operation::Reset(()) | Operation::Clear | Operation::Sweep | Operation::Len) => {
+                Query::Lease { .. }
+                | Query::Apply(Operation::Reset(()) | Operation::Clear | Operation::Sweep | Operation::Len) => {
                     Reply::Done
                 }
             }));

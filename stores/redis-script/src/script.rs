@@ -161,6 +161,7 @@ impl Script {
         let operation = match query {
             Query::Apply(operation) => operation,
             Query::Usage { key, policy } => return Plan::Run(key, ScriptRequest::usage(policy, now_ms)),
+            Query::Lease { .. } => return Plan::Nothing,
         };
         let (key, verb, cost, given_ms) = match operation {
             Operation::Decide { key, cost, take } => (key, if take { Verb::Take } else { Verb::Peek }, cost, 0),

@@ -88,6 +88,7 @@ impl Backend for RemoteRecords {
         let operation = match query {
             Query::Apply(operation) => operation,
             Query::Usage { key, policy } => return self.request("usage", &decimal(policy.into()), Some(key), times),
+            Query::Lease { .. } => return Sent::Done(Err(driver::Failure::no_lease_ids())),
         };
         let (name, numbers) = match operation {
             Operation::Decide { cost, take, .. } => (if take { "check" } else { "peek" }, decimal(cost.into())),

@@ -1,7 +1,9 @@
 //! The file store as a `Backend` for core's driver.
 
 use super::current::CurrentFile;
-use ratelimit_core::driver::{Backend, Capabilities, Profile, Query, Sent, Settings, StoreWarning, Times, Transport};
+use ratelimit_core::driver::{
+    Backend, Capabilities, Failure, Profile, Query, Sent, Settings, StoreWarning, Times, Transport,
+};
 use ratelimit_core::{KeyRef, Policy, Records};
 use ratelimit_shared::OpenError;
 use ratelimit_shared::catalog::Recorder;
@@ -56,6 +58,7 @@ impl Backend for FileBackend {
         Sent::Done(self.file.run(|store| match query {
             Query::Apply(operation) => store.apply(self.records(), operation, times.at_ms, wait),
             Query::Usage { key, policy } => store.usage(self.records(), key, policy, times.at_ms, wait),
+            Query::Lease { .. } => Err(Failure::no_lease_ids()),
         }))
     }
 
