@@ -7,6 +7,7 @@
     generate.py --waiting SEED COUNT  the same for worlds with calls that wait, without counts
     generate.py --quotas SEED COUNT  the same for worlds with views, charges, blocks and check_all
     generate.py --calendars SEED COUNT  the same as --quotas, with calendars, steps and usage
+    generate.py --leases SEED COUNT  the same for leases with IDs
 
 Needs Python 3.10 or newer and nothing else.
 """
@@ -20,6 +21,7 @@ import c_http
 import c_include
 import coverage
 import http_schema
+import leases.cases
 import quotas.schema
 import schema
 import string_case
@@ -27,6 +29,8 @@ import waiting_schema
 import world_stream
 from case import Disagreement
 from cases import SAVED_THEMES, STRING_THEMES, THEMES, WAITING_THEMES
+from leases.case import lease_schema
+from leases.traffic import random_leases
 from over_http.cases import CALENDAR_THEMES, CONCURRENCY_THEMES, PAUSE_THEMES
 from over_http.cases import THEMES as HTTP_THEMES
 from quotas.calendar_traffic import random_calendars
@@ -42,6 +46,7 @@ STREAMS = {
     "--waiting": functools.partial(random_waiting, jumps=True),
     "--quotas": random_quotas,
     "--calendars": random_calendars,
+    "--leases": random_leases,
 }
 
 
@@ -56,13 +61,15 @@ def outputs():
     strings = [VectorFile(number, theme, "string-") for number, theme in enumerate(STRING_THEMES, 1)]
     calendar_http = [VectorFile(number, theme, "calendar-http-") for number, theme in enumerate(CALENDAR_THEMES, 1)]
     places = [VectorFile(number, theme, "concurrency-http-") for number, theme in enumerate(CONCURRENCY_THEMES, 1)]
-    every = files + saved + waiting + quota + over_http + pauses + strings + calendar_http + places
+    lease = [VectorFile(1, leases.cases, "lease-")]
+    every = files + saved + waiting + quota + over_http + pauses + strings + calendar_http + places + lease
     short = coverage.shortfalls(every)
     forms = {
         "schema.json": (schema.schema(), files + saved),
         "waiting-schema.json": (waiting_schema.waiting_schema(), waiting),
         "quota-schema.json": (quotas.schema.quota_schema(), quota),
         "string-schema.json": (string_case.string_schema(), strings),
+        "lease-schema.json": (lease_schema(), lease),
         "http-schema.json": (http_schema.http_schema(), over_http + pauses + calendar_http + places),
     }
     for form, its_files in forms.values():
@@ -72,7 +79,7 @@ def outputs():
     if short:
         sys.exit("the vectors fall short:\n  " + "\n  ".join(short))
     texts = {VECTORS / file.file: file.text() for file in every}
-    index = coverage.index(files, saved, waiting, quota, over_http, pauses, strings, calendar_http, places)
+    index = coverage.index(files, saved, waiting, quota, over_http, pauses, strings, calendar_http, places, lease)
     texts[VECTORS / "index.json"] = json.dumps(index, indent=1) + "\n"
     texts.update({VECTORS / name: json.dumps(form, indent=1) + "\n" for name, (form, _) in forms.items()})
     texts[TESTS / "vectors.inc"] = c_include.include(files)

@@ -9,6 +9,7 @@
 //! - [`waiting`] has those of calls that wait, for subjects whose calls can;
 //! - [`quotas`] has those of views, charges, blocks and `check_all`;
 //! - [`strings`] has policy strings with calendars and steps;
+//! - [`leases`] has those of leases with IDs, for stores;
 //! - [`Worlds::stream`] starts the generator of random worlds and hands them over one by one.
 //!
 //! A [`Report`] says how much ran, names what was left out, and holds every failure as text.
@@ -21,6 +22,7 @@ mod decision;
 mod drive;
 pub mod http;
 mod key;
+pub mod leases;
 mod postgres;
 pub mod quotas;
 pub mod redis;

@@ -37,6 +37,7 @@ pub(crate) struct Index {
     pub(crate) waiting_files: Vec<Listed>,
     pub(crate) quota_files: Vec<Listed>,
     pub(crate) string_files: Vec<Listed>,
+    pub(crate) lease_files: Vec<Listed>,
 }
 
 #[derive(Deserialize)]
