@@ -66,9 +66,7 @@ if takes and not denier then
   end
   -- The expiry is rounded up to four seconds, so that most calls need not set it again.
   if clock == 0 or not may_deny or ends_at ~= old_ends_at and ends_at - ends_at % 4096 ~= old_ends_at - old_ends_at % 4096 then
-    -- Without a format some servers write 1700000000000 as 1.7e+12. `%d` is much cheaper, but may have only 32 bits.
-    local ttl_ms = ends_at - ends_at % 4096 - now_ms + 4096 + margin_ms
-    call('PEXPIRE', key, string.format(ttl_ms < 2 ^ 31 and '%d' or '%.0f', ttl_ms))
+    --include expire.lua
   end
 end
 local flags = clock_flag
