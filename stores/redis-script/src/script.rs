@@ -6,7 +6,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicU8, Ordering::Relaxed};
-use ratelimit_core::driver::{Operation, Query, Reply, decimal};
+use ratelimit_core::driver::{LeaseAction, LeaseId, Operation, Query, Reply, decimal};
 use ratelimit_core::records::WrongClock;
 use ratelimit_core::{Decision, KeyRef, Kind, Period, Policy, Window};
 
@@ -45,19 +45,35 @@ pub struct ScriptRequest {
     given_ms: u64,
     /// Overrides the server's clock.
     now_ms: Option<u64>,
+    /// Set for the verbs of the lease script.
+    lease: Option<LeaseId>,
 }
 
 impl ScriptRequest {
     /// Returns the request for a key's usage of one policy. `now_ms` overrides the server's clock.
     pub fn usage(policy: u8, now_ms: Option<u64>) -> ScriptRequest {
-        ScriptRequest { verb: Verb::Usage, cost: policy.into(), given_ms: 0, now_ms }
+        ScriptRequest { verb: Verb::Usage, cost: policy.into(), given_ms: 0, now_ms, lease: None }
+    }
+
+    fn lease(id: LeaseId, action: LeaseAction, now_ms: Option<u64>) -> ScriptRequest {
+        let verb = match action {
+            LeaseAction::Put => Verb::Put,
+            LeaseAction::Drop => Verb::Drop,
+            LeaseAction::Bury => Verb::Bury,
+        };
+        ScriptRequest { verb, cost: 1, given_ms: 0, now_ms, lease: Some(id) }
+    }
+
+    /// Returns whether the request needs the lease script, which runs one call for one key.
+    pub fn is_lease(&self) -> bool {
+        self.lease.is_some()
     }
 }
 
 /// The operations of the script, with their letters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-#[allow(missing_docs, reason = "Operation describes them")]
+#[allow(missing_docs, reason = "Operation and LeaseAction describe them")]
 pub enum Verb {
     Take = b't',
     Peek = b'p',
@@ -68,6 +84,9 @@ pub enum Verb {
     Block = b'b',
     Reset = b'd',
     Usage = b'u',
+    Put = b'P',
+    Drop = b'D',
+    Bury = b'B',
 }
 
 /// A policy as the script reads it.
@@ -144,6 +163,15 @@ impl Script {
         Script { policies: policies.iter().map(ScriptPolicy::new).collect(), ..self.clone() }
     }
 
+    /// Returns the hash and the text of the code that runs a request on a binary-safe connection.
+    pub fn binary_source(&self, request: ScriptRequest) -> (&Arc<str>, &Arc<str>) {
+        if request.is_lease() {
+            let Source { hash, text, .. } = BINARY.lease_source();
+            return (hash, text);
+        }
+        (&self.hash, &self.text)
+    }
+
     /// Returns whether the calls of two views can be coalesced into one command.
     pub fn has_limits_of(&self, other: &Script) -> bool {
         self.policies.iter().map(|policy| policy.limit).eq(other.policies.iter().map(|policy| policy.limit))
@@ -161,7 +189,7 @@ impl Script {
         let operation = match query {
             Query::Apply(operation) => operation,
             Query::Usage { key, policy } => return Plan::Run(key, ScriptRequest::usage(policy, now_ms)),
-            Query::Lease { .. } => return Plan::Nothing,
+            Query::Lease { key, id, action } => return Plan::Run(key, ScriptRequest::lease(id, action, now_ms)),
         };
         let (key, verb, cost, given_ms) = match operation {
             Operation::Decide { key, cost, take } => (key, if take { Verb::Take } else { Verb::Peek }, cost, 0),
@@ -184,7 +212,7 @@ impl Script {
                 return Plan::Nothing;
             }
         };
-        Plan::Run(key, ScriptRequest { verb, cost, given_ms, now_ms })
+        Plan::Run(key, ScriptRequest { verb, cost, given_ms, now_ms, lease: None })
     }
 
     /// Encodes the argument that applies `request` to each key `times` times. `caller_ms` is this process's wall clock.
@@ -217,12 +245,15 @@ impl Script {
         }
         write(request.now_ms.unwrap_or(caller_ms).min(LARGEST), 7);
         write(request.given_ms.min(LARGEST), 7);
+        if let Some(LeaseId(id)) = request.lease {
+            write(big_endian(&id[..6]), 6);
+            write(big_endian(&id[6..]), 6);
+        }
     }
 
     /// Decodes the replies to `calls` calls. Returns `None` if the response is not in the script's format.
     pub fn binary_replies(&self, request: ScriptRequest, calls: usize, response: &[u8]) -> Option<Vec<Reply>> {
-        let number = |bytes: &[u8]| bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
-        let mut numbers = response.chunks_exact(NUMBER_BYTES).map(number);
+        let mut numbers = response.chunks_exact(NUMBER_BYTES).map(big_endian);
         let replies = (0..calls).map(|_| self.reply(request, || numbers.next())).collect::<Option<_>>();
         replies.filter(|_| numbers.next().is_none())
     }
@@ -248,7 +279,7 @@ impl Script {
     }
 
     fn reply(&self, request: ScriptRequest, mut next: impl FnMut() -> Option<u64>) -> Option<Reply> {
-        if let Verb::Refund | Verb::Release | Verb::Reset = request.verb {
+        if let Verb::Refund | Verb::Release | Verb::Reset | Verb::Drop | Verb::Bury = request.verb {
             return next().map(Reply::Count);
         }
         let first = next()?;
@@ -275,4 +306,8 @@ impl Script {
         decision.limit = self.policies.get(usize::from(policy))?.limit.try_into().ok()?;
         Some(decision)
     }
+}
+
+fn big_endian(bytes: &[u8]) -> u64 {
+    bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
 }

@@ -10,7 +10,8 @@ use ratelimit_core::{Policy, Window};
 use sha1_smol::Sha1;
 
 /// The files of functions that only some policies need.
-const PARTS: [&str; 2] = [lua!("sliding_window"), lua!("calendar")];
+const PARTS: [&str; 2] = [SLIDING_WINDOW, lua!("calendar")];
+const SLIDING_WINDOW: &str = lua!("sliding_window");
 
 /// Returns the parts that policies need, one bit each.
 pub(crate) fn parts_of(policies: &[Policy]) -> usize {
@@ -22,18 +23,21 @@ pub(crate) fn parts_of(policies: &[Policy]) -> usize {
 pub(crate) struct Form {
     shebang: &'static str,
     encoding: &'static str,
+    /// Takes a lease's ID off the argument.
+    id_encoding: &'static str,
     /// Indexed by the set of parts.
     sources: [OnceBox<Source>; 1 << PARTS.len()],
+    lease_source: OnceBox<Source>,
 }
 
 /// For a binary-safe connection.
-pub(crate) static BINARY: Form = Form::new("", lua!("binary"));
+pub(crate) static BINARY: Form = Form::new("", lua!("binary"), lua!("binary_id"));
 /// For reading a page of `SCAN` on such a connection.
-pub(crate) static PAGE: Form = Form::new("", lua!("page"));
+pub(crate) static PAGE: Form = Form::new("", lua!("page"), lua!("binary_id"));
 /// For a client that only carries strings.
-pub(crate) static PLAIN: Form = Form::new("", lua!("plain"));
+pub(crate) static PLAIN: Form = Form::new("", lua!("plain"), lua!("plain_id"));
 /// Makes Upstash lock only the command's key instead of the database. Other servers reject the flag.
-pub(crate) static KEY_LOCKING: Form = Form::new("#!lua flags=allow-key-locking\n", lua!("plain"));
+pub(crate) static KEY_LOCKING: Form = Form::new("#!lua flags=allow-key-locking\n", lua!("plain"), lua!("plain_id"));
 
 pub(crate) struct Source {
     pub(crate) text: Arc<str>,
@@ -43,9 +47,17 @@ pub(crate) struct Source {
     pub(crate) was_sent: AtomicBool,
 }
 
+impl Source {
+    fn new(text: String) -> Box<Source> {
+        let hash = hex(&Sha1::from(&text).digest().bytes()).into();
+        Box::new(Source { text: text.into(), hash, was_sent: AtomicBool::new(false) })
+    }
+}
+
 impl Form {
-    const fn new(shebang: &'static str, encoding: &'static str) -> Form {
-        Form { shebang, encoding, sources: [const { OnceBox::new() }; 1 << PARTS.len()] }
+    const fn new(shebang: &'static str, encoding: &'static str, id_encoding: &'static str) -> Form {
+        let sources = [const { OnceBox::new() }; 1 << PARTS.len()];
+        Form { shebang, encoding, id_encoding, sources, lease_source: OnceBox::new() }
     }
 
     /// Returns the script with only these [parts](parts_of), because the server creates their functions at each call.
@@ -53,9 +65,16 @@ impl Form {
         self.sources[parts].get_or_init(|| {
             let used = PARTS.into_iter().enumerate().filter(|(bit, _)| parts >> bit & 1 == 1).map(|(_, text)| text);
             let head = [self.shebang, lua!("struct"), self.encoding, lua!("begin")];
-            let text: String = head.into_iter().chain(used).chain([lua!("step")]).collect();
-            let hash = hex(&Sha1::from(&text).digest().bytes()).into();
-            Box::new(Source { text: text.into(), hash, was_sent: AtomicBool::new(false) })
+            Source::new(head.into_iter().chain(used).chain([lua!("step")]).collect())
+        })
+    }
+
+    /// Returns the script for leases with IDs. It is a separate one, so that rate checks do not pay for it.
+    pub(crate) fn lease_source(&self) -> &Source {
+        self.lease_source.get_or_init(|| {
+            let head = [self.shebang, lua!("struct"), self.id_encoding, self.encoding, lua!("begin")];
+            let body = [SLIDING_WINDOW, lua!("lease_read"), SLIDING_WINDOW, lua!("lease")];
+            Source::new([head.concat(), body.concat()].concat())
         })
     }
 }

@@ -55,7 +55,7 @@ impl Through {
     fn query(self, key: String, request: ScriptRequest) -> Task<Result<Reply, Failure>> {
         // The alias of a key that is not UTF-8 makes the script use an undeclared key, which key locking forbids.
         let form = if self.client.allows_key_locking() && key.ends_with('}') { &KEY_LOCKING } else { &PLAIN };
-        let source = form.source(self.script.parts);
+        let source = if request.is_lease() { form.lease_source() } else { form.source(self.script.parts) };
         // The first call carries the source, so that a burst behind it need not be retried.
         let with_text = !source.was_sent.swap(true, Relaxed) || self.forbids_hashes.load(Relaxed);
         let response = self.run(source, with_text, &key, request);
@@ -83,7 +83,7 @@ impl Through {
 
 impl Backend for Through {
     fn profile(&self) -> Profile {
-        Profile::new(Capabilities::Remote, Transport::UnknownShards)
+        Profile { has_lease_ids: true, ..Profile::new(Capabilities::Remote, Transport::UnknownShards) }
     }
 
     fn describe(&self) -> String {

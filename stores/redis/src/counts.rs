@@ -75,7 +75,7 @@ impl RedisBackend {
 
 impl Backend for RedisBackend {
     fn profile(&self) -> Profile {
-        Profile::new(Capabilities::Remote, Transport::Connections)
+        Profile { has_lease_ids: true, ..Profile::new(Capabilities::Remote, Transport::Connections) }
     }
 
     fn describe(&self) -> String {

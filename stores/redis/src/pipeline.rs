@@ -210,14 +210,15 @@ impl Pipeline {
             Job::Counters { script, request, .. } => (script, request),
             Job::Catalog(call) => return self.add(&call.command(key), calls),
         };
+        let (hash, text) = script.binary_source(*request);
         // Behind a proxy the source may have gone to another server, so a call that was retried twice carries its own.
-        let with_text = self.loaded.insert(script.hash.clone()) || !self.may_use_hashes || *retries >= 2;
+        let with_text = self.loaded.insert(hash.clone()) || !self.may_use_hashes || *retries >= 2;
         let (named, times) = match u8::try_from(calls.len()) {
             Ok(times) if calls.iter().all(|call| call.key == *key) => (&calls[..1], times),
             _ => (&calls[..], 1),
         };
         let mut command = Cmd::with_capacity(4 + named.len(), 256);
-        command.arg(if with_text { ("EVAL", &*script.text) } else { ("EVALSHA", &*script.hash) }).arg(named.len());
+        command.arg(if with_text { ("EVAL", &**text) } else { ("EVALSHA", &**hash) }).arg(named.len());
         for call in named {
             command.arg(&*call.key);
         }
@@ -258,7 +259,7 @@ impl Pipeline {
                 && let Some(replies) = script.binary_replies(request, calls.len(), response)
             {
                 // A read-only server still serves peeks and denials, so only a grant proves that it has recovered.
-                if matches!(request.verb, Verb::Take | Verb::Charge) && replies[0].decision().is_allowed() {
+                if matches!(request.verb, Verb::Take | Verb::Charge | Verb::Put) && replies[0].decision().is_allowed() {
                     self.errors_since_ms = None;
                 }
                 calls.into_iter().zip(replies).for_each(|(call, reply)| call.end(Ok(reply)));
@@ -273,7 +274,7 @@ impl Pipeline {
 
     /// Handles an error reply. Redis 6 wraps errors from a script's commands in a message of its own.
     fn handle_error_reply(&mut self, calls: Vec<RedisCall>, error: &str, redirected: &mut Vec<RedisCall>) {
-        let (script, retries) = (calls[0].operation().map(|(script, _)| script), &calls[0].retries);
+        let (operation, retries) = (calls[0].operation(), &calls[0].retries);
         if self.exhaustion.is_some() {
             return fail(calls, &StoreError::exhausted(error));
         } else if *retries >= MAX_RETRIES {
@@ -293,9 +294,9 @@ impl Pipeline {
             let redirect = is_known.then(|| Box::new(redirect));
             return redirected.extend(calls.into_iter().map(|call| call.returned(redirect.clone())));
         }
-        let Some(script) = script else { return self.end_with_error(calls, error) };
+        let Some((script, request)) = operation else { return self.end_with_error(calls, error) };
         if is_unknown_script(error) {
-            self.loaded.remove(&script.hash);
+            self.loaded.remove(script.binary_source(request).0);
         } else if is_forbidden(error, "'evalsha'") {
             self.may_use_hashes = false;
         } else if is_forbidden(error, "'eval'") && *retries == 0 {
@@ -342,7 +343,8 @@ fn join(waiting: &mut VecDeque<RedisCall>, joins_keys: bool) -> Vec<Vec<RedisCal
         let group = if joins_keys { script.prefix.clone().into() } else { call.key.clone() };
         let index = last.entry(group).or_insert(commands.len());
         let is_alike = |first: &RedisCall| {
-            first.redirect == call.redirect
+            !request.is_lease()
+                && first.redirect == call.redirect
                 && first.operation().is_some_and(|(its, asked)| asked == request && its.has_limits_of(script))
         };
         match commands.get_mut(*index) {

@@ -6,6 +6,7 @@ use ratelimit_core::{Decision, KeyRef};
 use ratelimit_redis_script::{Client, through};
 use ratelimit_testkit::redis::Server;
 use redis::{Cmd, Connection};
+use std::collections::HashMap;
 use std::future::ready;
 use std::sync::{Arc, Mutex};
 
@@ -15,6 +16,7 @@ type Change = Box<dyn Fn(&mut [String]) + Send + Sync>;
 pub(crate) struct TextClient {
     nodes: Mutex<Vec<Connection>>,
     pub(crate) change: Change,
+    allows_key_locking: bool,
 }
 
 impl TextClient {
@@ -25,7 +27,8 @@ impl TextClient {
             let url = format!("redis://limits:password@127.0.0.1:{}", node.port);
             redis::Client::open(url).unwrap().get_connection().unwrap()
         };
-        TextClient { nodes: Mutex::new(nodes.into_iter().map(connect).collect()), change: Box::new(|_| {}) }
+        let nodes = Mutex::new(nodes.into_iter().map(connect).collect());
+        TextClient { nodes, change: Box::new(|_| {}), allows_key_locking: false }
     }
 
     /// Lets the script ask for a library that the server does not have, in the place of `struct`.
@@ -42,14 +45,26 @@ impl TextClient {
         self.with_script(|script| FORMAT.to_owned() + &script.replace("string.format", "format_32"))
     }
 
-    fn with_script(self, rewrite: fn(&str) -> String) -> TextClient {
-        let text = Mutex::new(String::new());
-        let change = move |command: &mut [String]| {
-            let mut text = text.lock().unwrap();
-            if command[0] == "EVAL" {
-                *text = rewrite(&command[1]);
+    /// Asks for Upstash's flag, and removes it, because Redis would reject it.
+    pub(crate) fn with_key_locking(self) -> TextClient {
+        let mut client = TextClient { allows_key_locking: true, ..self };
+        client.change = Box::new(|command| {
+            if command[0] == "EVAL" && !command[4].starts_with("at ") {
+                command[1] = command[1].strip_prefix("#!lua flags=allow-key-locking\n").unwrap().into();
             }
-            if !text.is_empty() {
+        });
+        client
+    }
+
+    fn with_script(self, rewrite: fn(&str) -> String) -> TextClient {
+        // By the argument's first letter, because operations have different scripts.
+        let texts = Mutex::new(HashMap::new());
+        let change = move |command: &mut [String]| {
+            let (mut texts, letter) = (texts.lock().unwrap(), command[4].chars().next());
+            if command[0] == "EVAL" {
+                texts.insert(letter, rewrite(&command[1]));
+            }
+            if let Some(text) = texts.get(&letter) {
                 (command[0], command[1]) = ("EVAL".into(), text.clone());
             }
         };
@@ -80,6 +95,10 @@ impl Client for TextClient {
 
     fn wall_clock_ms(&self) -> u64 {
         ratelimit_shared::wall_clock_ms()
+    }
+
+    fn allows_key_locking(&self) -> bool {
+        self.allows_key_locking
     }
 }
 

@@ -1,8 +1,11 @@
 //! Counts that version 1 of the format has in a server.
 
 use crate::client::{TextClient, usage};
-use crate::{check_view, open};
+use crate::leases::replay::{lease, send};
+use crate::{check_view, leases, open};
 use ratelimit_core::AsKey;
+use ratelimit_core::driver::LeaseAction::{Bury, Drop, Put};
+use ratelimit_core::driver::Reply;
 use ratelimit_testkit::redis::Server;
 use redis::{Client, cmd};
 use std::fmt::Write;
@@ -18,6 +21,8 @@ const CALENDAR: &str = include_str!("version-1-calendar.txt");
 const CALENDAR_LIMIT: &str = "900/month from day 31 in UTC+05:30; 500/week; sliding 1000000/day by minute";
 /// The same for a sliding window with a grant in each of 200 milliseconds, of which all from the 11th to the 170th are refunded.
 const REFUNDED: &str = include_str!("version-1-refunded.txt");
+/// The same for a concurrency limit with the IDs 1, 2 and 65, granted in successive milliseconds, and a tombstone for 3.
+const LEASES: &str = include_str!("version-1-leases.txt");
 
 async fn start_with(fixture: &str) -> Server {
     let server = Server::start("redis-server", &[]);
@@ -87,16 +92,25 @@ async fn a_log_with_empty_chunks_that_skip_others_is_read() {
 }
 
 #[tokio::test]
+#[ignore = "needs redis"]
+async fn lease_ids_and_tombstones_are_read() {
+    let server = start_with(LEASES).await;
+    let (backend, now_ms) = (leases::open(&server, leases::WIDE, ""), Some(START_MS + 1_000));
+    assert!(!send(&*backend, lease(Put, 3), now_ms).await.decision().is_allowed());
+    assert_eq!(send(&*backend, lease(Put, 1), now_ms).await.decision().remaining, 99_988);
+    for (byte, released) in [(65, 1), (2, 1), (1, 1), (4, 0)] {
+        assert_eq!(send(&*backend, lease(Drop, byte), now_ms).await, Reply::Count(released));
+    }
+}
+
+#[tokio::test]
 #[ignore = "manual: writes the file for the test above; only for a new version of the format"]
 async fn write_fixture() {
     assert!(std::env::var_os("RATELIMIT_WRITE").is_some(), "set RATELIMIT_WRITE=1 to overwrite the fixture");
     let server = Server::start("redis-server", &[]);
-    let (counts, mut grants) = (open(&server.url(), "login", "sliding 300/hour"), Vec::new());
-    for index in 0..200 {
-        grants.push(counts.decide("ada".as_key(), Some(START_MS + index), 1, true).await.unwrap());
-    }
-    for grant in &grants[10..170] {
-        counts.refund("ada".as_key(), grant, Some(START_MS + 200)).await.unwrap();
+    let backend = leases::open(&server, leases::WIDE, "");
+    for (at_ms, (action, byte)) in (START_MS..).zip([(Put, 1), (Put, 2), (Put, 65), (Bury, 3)]) {
+        send(&*backend, lease(action, byte), Some(at_ms)).await;
     }
     let client = Client::open(server.url()).unwrap();
     let mut connection = client.get_multiplexed_async_connection().await.unwrap();
@@ -109,7 +123,7 @@ async fn write_fixture() {
             writeln!(text, "{name} {field} {digits}").unwrap();
         }
     }
-    std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/redis/version-1-refunded.txt"), text).unwrap();
+    std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/redis/version-1-leases.txt"), text).unwrap();
 }
 
 #[tokio::test]

@@ -13,6 +13,7 @@ mod connections;
 mod exhaustion;
 mod faults;
 mod format;
+mod leases;
 mod list;
 mod network;
 mod quotas;
