@@ -47,6 +47,8 @@ mod hash;
 pub mod http;
 mod increments;
 mod key;
+#[doc(hidden)]
+pub mod lease_ids;
 mod limiter;
 #[doc(hidden)]
 mod operation;

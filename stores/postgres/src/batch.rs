@@ -3,7 +3,7 @@
 use crate::call::Call;
 use crate::connection::{Connection, last_row, require_writable};
 use crate::errors::{MISSING_TABLE, classify, code, with_code};
-use crate::record::Record;
+use crate::record::{KeyRows, StoredRow};
 use crate::scan::catalogs;
 use crate::sql::{self, CLEANUP_ROWS, CLOCK, HOLD_MS, IS_UNLOGGED, READ_ONLY_STATE, RowKey};
 use crate::worker::Context;
@@ -86,7 +86,9 @@ impl Batch {
     async fn transact(&mut self, connection: &mut Connection, context: &Context) -> io::Result<()> {
         let recorders = Vec::from_iter(self.calls.values().flatten().filter_map(|call| call.recorder.clone()));
         let mut read = sql::begin(context.url.synchronous_commit, self.timeout_ms(), connection.is_known_linux);
-        read += &sql::lock_and_read(self.calls.keys());
+        let ids_row = |(key, calls): (&RowKey, &Vec<Call>)| calls.iter().any(Call::needs_ids).then(|| key.ids_hex());
+        let id_rows = Vec::from_iter(self.calls.iter().map(ids_row));
+        read += &sql::lock_and_read(self.calls.keys(), &id_rows);
         read.extend(recorders.iter().map(|recorder| sql::read_catalog(recorder.name())));
         let tables = &context.history.tables;
         let reviews = context.maintains_tables && tables.needs_review();
@@ -116,11 +118,19 @@ impl Batch {
         let rows = sets.nth(1).unwrap_or_default();
         let stored = rows.iter().map(|row| Ok((row.hex(0)?, row.bytes(1)?))).collect::<io::Result<HashMap<_, _>>>()?;
         let (mut results, mut changed) = (Vec::new(), Vec::new());
-        for (key, calls) in &self.calls {
-            let old = stored.get(&*key.hex).map_or(&[][..], Vec::as_slice);
-            let mut record = Record { bytes: old.to_vec(), expires_ms: 0 };
-            record.apply(calls, server_ms, &mut results);
-            changed.extend((record.bytes != old).then_some((key, record)));
+        let old = |name: &str| stored.get(name).map_or(&[][..], Vec::as_slice);
+        for ((key, calls), ids_row) in self.calls.iter().zip(&id_rows) {
+            let (old_record, old_ids) = (old(&key.hex), ids_row.as_deref().map(old).unwrap_or_default());
+            let mut rows = KeyRows { record: StoredRow::new(old_record), ids: StoredRow::new(old_ids) };
+            rows.apply(calls, server_ms, &mut results);
+            if rows.record.bytes != old_record {
+                changed.push((key.hex.as_str(), rows.record));
+            }
+            if let Some(name) = ids_row
+                && rows.ids.bytes != old_ids
+            {
+                changed.push((name, rows.ids));
+            }
         }
         let mut entries = BTreeSet::new();
         for (recorder, rows) in recorders.iter().zip(sets) {

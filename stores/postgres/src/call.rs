@@ -2,7 +2,7 @@
 
 use crate::sql::RowKey;
 use ratelimit_core::Records;
-use ratelimit_core::driver::{Query, Reply};
+use ratelimit_core::driver::{Operation, Query, Reply};
 use ratelimit_core::records::WrongClock;
 use ratelimit_shared::catalog::Recorder;
 use ratelimit_shared::{StoreError, Times, now_ms};
@@ -14,6 +14,8 @@ use tokio::sync::oneshot;
 /// What a call needs of its limiter or view.
 pub(crate) struct Rules {
     pub(crate) records: Records,
+    /// Whether its keys can have a second row, with lease IDs.
+    pub(crate) is_concurrency_limit: bool,
     /// The index in `WRONG_CLOCKS` of what a batch has found. Views share it. A lock would not survive a fork.
     pub(crate) wrong_clock: Arc<AtomicU8>,
 }
@@ -44,6 +46,15 @@ impl Call {
     /// Returns whether the call may still be sent after this many milliseconds.
     pub(crate) fn can_wait(&self, ms: u64) -> bool {
         now_ms().saturating_add(ms) <= self.times.send_until_ms
+    }
+
+    /// Returns whether the call reads or deletes the row with its key's lease IDs.
+    pub(crate) fn needs_ids(&self) -> bool {
+        match self.query {
+            Query::Lease { .. } => true,
+            Query::Apply(Operation::Reset(())) => self.rules.is_concurrency_limit,
+            _ => false,
+        }
     }
 
     /// Schedules the next write of the catalog entry, if this call had one.

@@ -4,9 +4,10 @@ use crate::call::{Call, Rules};
 use crate::errors::classify;
 use crate::link::Link;
 use crate::scan::Scan;
-use crate::sql::RowKey;
+use crate::sql::{IDS_SUFFIX, RowKey};
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
+use ratelimit_core::concurrency::lease_ms_of;
 use ratelimit_core::driver::{
     Backend, Capabilities, Executor, Health, Operation, Profile, Query, Reply, Sent, StoreWarning, Transport,
 };
@@ -36,7 +37,8 @@ pub(crate) struct PostgresBackend {
 
 impl PostgresBackend {
     pub(crate) fn open(link: Arc<Link>, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
-        let rules = Arc::new(Rules { records: Records::new(policies)?, wrong_clock: Arc::default() });
+        let (records, is_concurrency_limit) = (Records::new(policies)?, lease_ms_of(policies).is_some());
+        let rules = Arc::new(Rules { records, is_concurrency_limit, wrong_clock: Arc::default() });
         let prefix = key::prefix(name, policies).into();
         let recorder = context.recorder(&link.url.to_string(), name, policies);
         Ok(Arc::new(PostgresBackend { link, prefix, rules, context, recorder, is_reviewed: Arc::default() }))
@@ -79,7 +81,11 @@ impl PostgresBackend {
         let mut scan = Scan::start(&self.link, lifetime_ms(deadline_ms)).await.map_err(failure)?;
         while let Some((rows, _)) = scan.next_page(&self.prefix).await.map_err(failure)? {
             let keys = rows.iter().map(|row| row.bytes(0)).collect::<io::Result<Vec<_>>>().map_err(failure)?;
-            let reset = |key: Vec<u8>| self.start(Query::Apply(Operation::Reset(())), Some(RowKey::new(&key)), times);
+            let reset = |name: Vec<u8>| {
+                // Lease IDs can outlast their key's record, and only that key's lock protects them.
+                let key = RowKey::new(name.strip_suffix(IDS_SUFFIX).unwrap_or(&name));
+                self.start(Query::Apply(Operation::Reset(())), Some(key), times)
+            };
             try_join_all(keys.into_iter().map(reset)).await?;
         }
         scan.close().await;
@@ -90,7 +96,8 @@ impl PostgresBackend {
 impl Backend for PostgresBackend {
     fn profile(&self) -> Profile {
         // One batch runs while the next is queued.
-        Profile { chunk_keys: 2 * crate::batch::MAX_KEYS, ..Profile::new(Capabilities::Remote, Transport::Connections) }
+        let chunk_keys = 2 * crate::batch::MAX_KEYS;
+        Profile { chunk_keys, has_lease_ids: true, ..Profile::new(Capabilities::Remote, Transport::Connections) }
     }
 
     fn describe(&self) -> String {
@@ -112,8 +119,8 @@ impl Backend for PostgresBackend {
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {
         self.recorder.iter().for_each(|recorder| recorder.add_view(policies));
-        let Rules { records, wrong_clock } = &*self.rules;
-        let rules = Rules { records: records.with_policies(policies).ok()?, wrong_clock: Arc::clone(wrong_clock) };
+        let records = self.rules.records.with_policies(policies).ok()?;
+        let rules = Rules { records, wrong_clock: Arc::clone(&self.rules.wrong_clock), ..*self.rules };
         Some(Arc::new(PostgresBackend { rules: Arc::new(rules), ..self.clone() }))
     }
 
@@ -133,7 +140,7 @@ impl Backend for PostgresBackend {
 
 fn long_log_warning(policy: &Policy) -> Option<String> {
     // The log of a concurrency limit only has its leases.
-    if ratelimit_core::concurrency::lease_ms_of(std::slice::from_ref(policy)).is_some() {
+    if lease_ms_of(std::slice::from_ref(policy)).is_some() {
         return None;
     }
     let Policy::SlidingWindow { limit, .. } = *policy else { return None };

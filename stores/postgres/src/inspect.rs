@@ -2,7 +2,7 @@
 
 use crate::Postgres;
 use crate::scan::{Scan, catalogs};
-use crate::sql::{self, CATALOG, COUNT_TABLES, IS_UNLOGGED, NOW_MS, PUBLISHES_ALL, TABLES};
+use crate::sql::{self, CATALOG, COUNT_TABLES, IDS_SUFFIX, IS_UNLOGGED, NOW_MS, PUBLISHES_ALL, TABLES};
 use ratelimit_core::records::WrongClock;
 use ratelimit_core::{Policy, Records, Usage};
 use ratelimit_redis_script::key;
@@ -57,6 +57,10 @@ pub async fn list_keys(
     while let Some((rows, now_ms)) = scan.next_page(&prefix).await? {
         for row in &rows {
             let (name, mut record) = (row.bytes(0)?, row.bytes(1)?);
+            if name.ends_with(IDS_SUFFIX) {
+                continue;
+            }
+            count += 1;
             if WrongClock::find(&record, now_ms, wall_clock_ms()) == Some(WrongClock::Clamped) {
                 let _ = records.limit_times(&mut record, now_ms);
             }
@@ -64,7 +68,6 @@ pub async fn list_keys(
                 on_key(kind, bytes, usage);
             }
         }
-        count += rows.len() as u64;
         on_progress(count, None);
     }
     scan.close().await;

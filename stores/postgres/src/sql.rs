@@ -5,7 +5,7 @@
 //!
 //! The server parses and plans a batch's statements each time, so every function, operator and cast in them has a cost.
 
-use crate::record::Record;
+use crate::record::StoredRow;
 use ratelimit_core::Policy;
 use ratelimit_core::driver::stack_text;
 use ratelimit_shared::catalog::{MAX_ENTRIES, lifetime_ms};
@@ -40,6 +40,9 @@ pub(crate) const HOLD_MS: u64 = 1_000;
 /// How many rows of a table one cleanup deletes.
 pub(crate) const CLEANUP_ROWS: u64 = 1_000;
 
+/// Follows a key's name in the row with its lease IDs. The name of every key ends with a brace.
+pub(crate) const IDS_SUFFIX: &[u8] = b":ids";
+
 /// A stored key: its advisory lock and its bytes in hexadecimal. Keys sort by their lock, which prevents deadlocks.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RowKey {
@@ -51,6 +54,11 @@ impl RowKey {
     pub(crate) fn new(name: &[u8]) -> RowKey {
         let first = Sha256::digest(name).iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte));
         RowKey { lock: first >> 1, hex: hex(name) }
+    }
+
+    /// Returns the name of the row with the key's lease IDs, in hexadecimal.
+    pub(crate) fn ids_hex(&self) -> String {
+        self.hex.clone() + &hex(IDS_SUFFIX)
     }
 }
 
@@ -85,22 +93,26 @@ pub(crate) fn begin(synchronous_commit: &str, timeout_ms: u64, is_known_linux: b
     )
 }
 
-/// Locks and reads sorted keys. The read is a statement of its own, so that it sees the previous holder's commit.
-pub(crate) fn lock_and_read<'a>(keys: impl ExactSizeIterator<Item = &'a RowKey> + Clone) -> String {
+/// Locks and reads sorted keys, and the rows `id_rows` with the lease IDs of some. The read is a statement of its own, so
+/// that it sees the previous holder's commit.
+pub(crate) fn lock_and_read<'a>(
+    keys: impl ExactSizeIterator<Item = &'a RowKey> + Clone,
+    id_rows: &'a [Option<String>],
+) -> String {
     let ids = list(keys.clone().map(|key| key.lock.to_string()));
     let locks = match keys.len() {
         1 => format!("pg_advisory_xact_lock({ids})"),
         _ => format!("count(pg_advisory_xact_lock(id)) FROM unnest('{{{ids}}}'::bigint[]) id"),
     };
-    format!("SELECT {locks}; {RECORDS} WHERE key IN ({});", list(keys.map(|key| bytea(&key.hex))))
+    let names = keys.map(|key| &key.hex).chain(id_rows.iter().flatten());
+    format!("SELECT {locks}; {RECORDS} WHERE key IN ({});", list(names.map(|name| bytea(name))))
 }
 
-/// Stores each record with its expiry, or deletes it if it is empty.
-pub(crate) fn write(rows: &[(&RowKey, Record)]) -> String {
-    let (deleted, kept): (Vec<_>, Vec<_>) = rows.iter().partition(|(_, record)| record.bytes.is_empty());
-    let values = |(key, record): &(&RowKey, Record)| {
-        format!("({},{},{})", bytea(&key.hex), bytea(&hex(&record.bytes)), record.expires_ms)
-    };
+/// Stores each row under its name in hexadecimal, or deletes it if it is empty.
+pub(crate) fn write(rows: &[(&str, StoredRow)]) -> String {
+    let (deleted, kept): (Vec<_>, Vec<_>) = rows.iter().partition(|(_, row)| row.bytes.is_empty());
+    let values =
+        |(name, row): &(&str, StoredRow)| format!("({},{},{})", bytea(name), bytea(&hex(&row.bytes)), row.expires_ms);
     let mut sql = String::new();
     if !kept.is_empty() {
         sql += &format!(
@@ -110,7 +122,7 @@ pub(crate) fn write(rows: &[(&RowKey, Record)]) -> String {
         );
     }
     if !deleted.is_empty() {
-        let keys = list(deleted.iter().map(|(key, _)| bytea(&key.hex)));
+        let keys = list(deleted.iter().map(|(name, _)| bytea(name)));
         sql += &format!("DELETE FROM ratelimit.records_v1 WHERE key IN ({keys});");
     }
     sql

@@ -1,7 +1,9 @@
-//! The tables are a stored format. Never change `version-1.sql`: a later format gets a file of its own.
+//! The tables are a stored format. Never change a fixture: a later format gets a file of its own.
 
-use crate::open;
-use ratelimit_core::driver::{Operation, Query, Sent, Times};
+use crate::replay::{lease, send};
+use crate::{leases, open};
+use ratelimit_core::driver::LeaseAction::{Bury, Drop, Put};
+use ratelimit_core::driver::{Operation, Query, Reply, Sent, Times};
 use ratelimit_core::{AsKey, Key, Policy};
 use ratelimit_postgres::Postgres;
 use ratelimit_postgres::inspect::read_catalogs;
@@ -43,6 +45,25 @@ async fn version_1_is_read_and_written() {
     assert_eq!(counts.decide(parts.as_key(), Some(AT_MS + 2_000), 1, true).await.unwrap().retry_after_ms, Some(58_000));
     let catalogs = read_catalogs(&store, Some("api"), 60_000).await.unwrap();
     assert_eq!((&*catalogs[0].name, &catalogs[0].entries[0].policies), ("api", &policies));
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
+async fn lease_ids_are_read_and_written() {
+    let server = PostgresServer::start(&[]);
+    let backend = leases::open(&server, leases::WIDE);
+    for (at_ms, (action, byte)) in (AT_MS..).zip([(Put, 1), (Put, 2), (Bury, 3)]) {
+        send(&*backend, lease(action, byte), Some(at_ms)).await;
+    }
+    let written = server.run(ROWS);
+    server.run("DELETE FROM ratelimit.records_v1");
+    server.run(include_str!("version-1-leases.sql"));
+    assert_eq!(written, server.run(ROWS));
+
+    let now_ms = Some(AT_MS + 1_000);
+    assert!(!send(&*backend, lease(Put, 3), now_ms).await.decision().is_allowed());
+    assert_eq!(send(&*backend, lease(Put, 1), now_ms).await.decision().remaining, 99_989);
+    assert_eq!(send(&*backend, lease(Drop, 2), now_ms).await, Reply::Count(1));
 }
 
 /// Processes of different versions exclude each other only if they agree on this number.

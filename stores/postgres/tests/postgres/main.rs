@@ -4,6 +4,9 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod format;
+mod leases;
+#[path = "../../../redis/tests/redis/leases/replay.rs"]
+mod replay;
 mod rows;
 mod statements;
 mod timers;
