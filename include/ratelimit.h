@@ -1257,7 +1257,7 @@ ratelimit_status ratelimit_consume_all_or_start(const ratelimit_request *request
  * to the callback of ratelimit_on_warning, or to stderr.
  *
  * - `limit`: the places per key, 0 to 1,000.
- * - `lease_ms`: how long a crashed process keeps its places at most, 1,000 to 3,600,000. 0 selects the default, 15,000.
+ * - `lease_ms`: how long a crashed process keeps its places at most, 1,000 to 86,400,000. 0 selects the default, 15,000.
  * - `options`: `option_count` of name, store, deadline_ms, on_store_error, max_identities and max_waiters; may be NULL if
  *   there are none. Here on_store_error defaults to "local".
  * - `jobs`: receives the limit.

@@ -1,14 +1,15 @@
-//! A held place, and its release.
+//! A held place.
 
 use super::Places;
+use super::acquire::SHORT_PAUSE_MS;
+use super::grants::{Grants, Receipt};
 use super::ledger::RowId;
 use super::renewal::{Schedule, next_renewal_ms};
 use crate::decision::{DecidedBy, Decision};
-use crate::driver::{Call, Step, Work};
+use crate::driver::Call;
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::sync::Lock;
 use alloc::sync::Arc;
-use core::task::Waker;
 use core::{fmt, mem};
 
 /// A held place. Dropping it starts the release. In the child of a fork it does nothing.
@@ -25,45 +26,62 @@ pub struct Lease {
 pub(super) struct Claim {
     pub(super) places: Arc<Places>,
     pub(super) key: OwnedKey,
-    pub(super) id: u64,
+    pub(super) number: u64,
     row: RowId,
-    sent_ms: u64,
+    acquired_ms: u64,
     /// Locked before a schedule, and never during a request, which can run the user's warning callback.
     pub(super) state: Lock<ClaimState>,
 }
 
-#[derive(Default)]
 pub(super) struct ClaimState {
-    /// `None` until the store has counted the lease, and after the release.
-    pub(super) grant: Option<Decision>,
+    /// `None` after the release.
+    pub(super) receipt: Option<Receipt>,
     pub(super) due_ms: u64,
     /// `None` until renewal is started, and after the release.
     pub(super) schedule: Option<Arc<Schedule>>,
-    pub(super) is_renewing: bool,
-    /// A release that waits for the renewal in flight.
-    pub(super) releaser: Option<Waker>,
 }
 
 impl Claim {
     pub(super) fn is_valid(&self) -> bool {
         self.places.ledger.contains(self.row)
     }
+
+    /// Stops the renewal, and starts the release in the store.
+    fn release(&self) -> Call<()> {
+        let mut state = self.state.lock();
+        let (receipt, schedule, due_ms) = (state.receipt.take(), state.schedule.take(), state.due_ms);
+        drop(state);
+        let call = match receipt {
+            // After a clear, an anonymous grant of the same millisecond belongs to another lease.
+            Some(receipt) if receipt.can_repeat_release() || self.is_valid() => {
+                self.places.release(self.key.as_key(), receipt, schedule.as_ref())
+            }
+            _ => Call::done(()),
+        };
+        // Only now, so that the renewer stays to resend the release.
+        if let Some(schedule) = schedule {
+            schedule.remove(due_ms, self.number);
+        }
+        call
+    }
 }
 
 impl Lease {
+    /// Creates a lease. Without a `receipt`, the store learns of it from its first renewal.
     pub(super) fn new(
         places: &Arc<Places>,
         key: KeyRef<'_>,
         row: RowId,
         decision: Decision,
-        grant: Option<Decision>,
-        sent_ms: u64,
+        receipt: Option<Receipt>,
+        acquired_ms: u64,
     ) -> Lease {
-        let claim = (!places.needs_no_grants()).then(|| {
-            let due_ms = sent_ms + next_renewal_ms(places.lease_ms, grant.is_some());
-            let state = Lock::new(ClaimState { grant, due_ms, ..ClaimState::default() });
-            let id = places.ledger.next_arrival();
-            Arc::new(Claim { places: Arc::clone(places), key: OwnedKey::new(key), id, row, sent_ms, state })
+        let claim = (places.grants != Grants::None).then(|| {
+            let due_ms = acquired_ms + next_renewal_ms(places.lease_ms, receipt.is_some());
+            let receipt = Some(receipt.unwrap_or_else(|| places.new_receipt()));
+            let state = Lock::new(ClaimState { receipt, due_ms, schedule: None });
+            let number = places.ledger.next_arrival();
+            Arc::new(Claim { places: Arc::clone(places), key: OwnedKey::new(key), number, row, acquired_ms, state })
         });
         Lease { places: Arc::clone(places), row, decision, claim, is_released: false }
     }
@@ -94,8 +112,8 @@ impl Lease {
         self.claim.as_ref().and_then(|claim| Schedule::for_one_lease().start(claim, 1))
     }
 
-    /// Frees the place. The call ends when the store has replied, also to a renewal in flight. Dropping it does not cancel
-    /// the release. A release that the store never gets expires. Later calls do nothing.
+    /// Frees the place. The call ends when the store has replied or failed, by its deadline. Dropping it does not cancel
+    /// the release. Later calls do nothing.
     pub fn release(&mut self) -> Call<()> {
         if mem::replace(&mut self.is_released, true) {
             return Call::done(());
@@ -104,15 +122,28 @@ impl Lease {
             mem::forget((self.claim.take(), Arc::clone(&self.places)));
             return Call::done(());
         }
-        if let Some(claim) = &self.claim
-            && self.decision.remaining == 0
-            && self.decision.decided_by == DecidedBy::Store
-        {
-            self.places.yield_place(self.row, claim.sent_ms);
-        }
-        let call = self.claim.take().map_or(Call::done(()), Release::start);
-        self.places.ledger.remove(self.row);
+        let Some(claim) = self.claim.take() else {
+            self.places.ledger.remove(self.row, None);
+            return Call::done(());
+        };
+        // The release is sent first, so that it reaches the store before the attempt of a waiter.
+        let call = claim.release();
+        self.places.ledger.remove(self.row, Some(self.yield_place(claim.acquired_ms)));
         call
+    }
+
+    /// Leaves a key's last place to other processes for a tenth of the time that it was held, and returns until when.
+    /// Otherwise this process would take it back at once, and they would never find it free.
+    fn yield_place(&self, acquired_ms: u64) -> u64 {
+        let was_last = self.decision.remaining == 0 && self.decision.decided_by == DecidedBy::Store;
+        if !was_last || !self.places.has_real_peers() {
+            return 0;
+        }
+        let now_ms = self.places.steady_ms();
+        // Dividing first lets jobs of under 10 ms add up to a pause.
+        let until_ms = now_ms + (now_ms / 10).saturating_sub(acquired_ms / 10).min(SHORT_PAUSE_MS);
+        self.places.ledger.yield_until(self.row, until_ms);
+        until_ms
     }
 }
 
@@ -126,45 +157,5 @@ impl Drop for Lease {
 impl fmt::Debug for Lease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Lease").field("decision", &self.decision).finish_non_exhaustive()
-    }
-}
-
-/// A release that overlaps a renewal. The renewal rolls back the other grant.
-struct Release {
-    claim: Arc<Claim>,
-    rollback: Option<Call<()>>,
-    /// Bounds the wait, because the caller may be blocking the thread that drives the renewal.
-    ends_ms: u64,
-}
-
-impl Release {
-    fn start(claim: Arc<Claim>) -> Call<()> {
-        let (places, mut state) = (&claim.places, claim.state.lock());
-        let (grant, is_renewing) = (state.grant.take(), state.is_renewing);
-        let (schedule, due_ms) = (state.schedule.take(), state.due_ms);
-        drop(state);
-        if let Some(schedule) = schedule {
-            schedule.remove(due_ms, claim.id);
-        }
-        // After a clear, a grant of the same millisecond belongs to another lease.
-        let rollback = places.roll_back(claim.key.as_key(), grant.filter(|_| claim.is_valid()));
-        if !is_renewing {
-            return rollback;
-        }
-        let ends_ms = places.wide.steady_ms() + 2 * places.wide.settings().deadline_ms;
-        Call::running(Release { claim, rollback: Some(rollback), ends_ms })
-    }
-}
-
-impl Work<()> for Release {
-    fn poll(&mut self, waker: &Waker) -> Result<(), Step<()>> {
-        if let Some(rollback) = &mut self.rollback {
-            rollback.poll(waker).answer()?;
-            self.rollback = None;
-        }
-        let left_ms = self.ends_ms.saturating_sub(self.claim.places.wide.steady_ms());
-        let mut state = self.claim.state.lock();
-        state.releaser = Some(waker.clone());
-        if state.is_renewing && left_ms > 0 { Err(Step::Sleep(Some(left_ms))) } else { Ok(()) }
     }
 }

@@ -1,16 +1,29 @@
 //! The leases and waiters that one process has in a limit. All its handles share them.
 
 use super::line::{Line, Position};
+use super::outage::Outage;
+use super::reserved::Reserved;
 use crate::decision::Kind;
+use crate::driver::Extension;
 use crate::hash::Seed;
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::sync::{AtomicU64, Lock, Ordering};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::task::Waker;
 use hashbrown::HashTable;
 
-/// A waiter's limit and its number of arrival.
-pub(super) type Turn = (u32, u64);
+/// What a new lease has to fit.
+#[derive(Clone, Copy)]
+pub(super) enum Bound {
+    Limit(u32),
+    /// No store has decided, so the call must also be first in line, and within the cap on keys.
+    Turn {
+        limit: u32,
+        arrival: u64,
+        max_keys: u64,
+    },
+}
 
 /// Finds a lease's row without its key. It finds none once the lease is invalid.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -24,6 +37,8 @@ pub(super) struct Ledger {
     state: Lock<State>,
     seed: Seed,
     arrivals: AtomicU64,
+    pub(super) outage: Outage,
+    pub(super) reserved: Reserved,
 }
 
 #[derive(Default)]
@@ -42,13 +57,15 @@ struct Totals {
     serials: u64,
 }
 
-/// It only stays while it has a lease or a waiter.
+/// It only stays while it has a lease, a waiter or a repeated check.
 struct Row {
     id: RowId,
     key: OwnedKey,
     held: u32,
     /// Each with its limit. None is empty.
     lines: Vec<(u32, Line)>,
+    /// Whether a request is repeating its denied check.
+    has_repeat: bool,
 }
 
 impl Row {
@@ -57,7 +74,12 @@ impl Row {
     }
 
     fn is_unused(&self) -> bool {
-        self.held == 0 && self.lines.is_empty()
+        self.held == 0 && self.lines.is_empty() && !self.has_repeat
+    }
+
+    /// Returns the wakers of the waiters that can proceed.
+    fn front(&self) -> Vec<Waker> {
+        self.lines.iter().flat_map(|(_, line)| line.front()).collect()
     }
 }
 
@@ -77,7 +99,8 @@ impl Ledger {
         let State { rows, totals, .. } = &mut *self.state.lock();
         let mut entry = rows.entry(hash, |row| row.key.as_key() == key, |row| row.id.hash).or_insert_with(|| {
             totals.serials += 1;
-            Row { id: RowId { hash, serial: totals.serials }, key: OwnedKey::new(key), held: 0, lines: Vec::new() }
+            let id = RowId { hash, serial: totals.serials };
+            Row { id, key: OwnedKey::new(key), held: 0, lines: Vec::new(), has_repeat: false }
         });
         let result = run(entry.get_mut(), totals);
         if entry.get().is_unused() {
@@ -90,19 +113,14 @@ impl Ledger {
         self.read(key, |row| row.map_or(0, |row| row.held))
     }
 
-    /// Records a lease if the key has fewer than `limit`, and returns its row and the key's leases. With an `arrival`,
-    /// no store has decided, so the call must also be first in line and within `max_keys`.
-    pub(super) fn add(
-        &self,
-        key: KeyRef<'_>,
-        limit: u32,
-        arrival: Option<u64>,
-        max_keys: u64,
-    ) -> Result<(RowId, u32), Kind> {
-        self.write(key, |row, totals| match arrival {
-            _ if row.held >= limit => Err(Kind::Denied),
-            Some(arrival) if row.line(limit).is_some_and(|line| !line.is_first(arrival)) => Err(Kind::Denied),
-            Some(_) if row.held == 0 && totals.keys >= max_keys => Err(Kind::Saturated),
+    /// Records a lease if it fits, and returns its row and the key's leases.
+    pub(super) fn add(&self, key: KeyRef<'_>, bound: Bound) -> Result<(RowId, u32), Kind> {
+        self.write(key, |row, totals| match bound {
+            Bound::Limit(limit) | Bound::Turn { limit, .. } if row.held >= limit => Err(Kind::Denied),
+            Bound::Turn { limit, arrival, .. } if row.line(limit).is_some_and(|line| !line.is_first(arrival)) => {
+                Err(Kind::Denied)
+            }
+            Bound::Turn { max_keys, .. } if row.held == 0 && totals.keys >= max_keys => Err(Kind::Saturated),
             _ => {
                 totals.keys += u64::from(row.held == 0);
                 row.held += 1;
@@ -111,7 +129,8 @@ impl Ledger {
         })
     }
 
-    pub(super) fn remove(&self, id: RowId) {
+    /// Removes a lease, and wakes the waiters of its key. With a store, they ask for its place at `free_at_ms`.
+    pub(super) fn remove(&self, id: RowId, free_at_ms: Option<u64>) {
         let mut state = self.state.lock();
         let State { rows, totals, .. } = &mut *state;
         let Ok(mut entry) = rows.find_entry(id.hash, |row| row.id == id) else { return };
@@ -121,10 +140,22 @@ impl Ledger {
         if row.is_unused() {
             entry.remove();
         } else if !row.lines.is_empty() {
-            let front: Vec<_> = row.lines.iter().flat_map(|(_, line)| line.front()).collect();
+            for (_, line) in &mut row.lines {
+                line.free_at_ms = line.free_at_ms.or(free_at_ms);
+            }
+            let front = row.front();
             drop(state);
             front.into_iter().for_each(Waker::wake);
         }
+    }
+
+    /// Takes the key's one right to repeat a denied check, unless this process's own leases explain the denial.
+    pub(super) fn claim_repeat(&self, key: KeyRef<'_>, limit: u32) -> bool {
+        self.write(key, |row, _| row.held < limit && !core::mem::replace(&mut row.has_repeat, true))
+    }
+
+    pub(super) fn end_repeat(&self, key: KeyRef<'_>) {
+        self.write(key, |row, _| row.has_repeat = false);
     }
 
     pub(super) fn contains(&self, id: RowId) -> bool {
@@ -132,6 +163,7 @@ impl Ledger {
     }
 
     pub(super) fn invalidate(&self) {
+        self.reserved.clear();
         let mut state = self.state.lock();
         let State { rows, totals, .. } = &mut *state;
         totals.keys = 0;
@@ -149,7 +181,7 @@ impl Ledger {
         self.arrivals.fetch_add(1, Ordering::Relaxed)
     }
 
-    pub(super) fn position(&self, key: KeyRef<'_>, (limit, arrival): Turn) -> Position {
+    pub(super) fn position(&self, key: KeyRef<'_>, limit: u32, arrival: u64) -> Position {
         let alone = Position { is_first: true, is_next: true, has_grant: false };
         self.read(key, |row| row.and_then(|row| row.line(limit)).map_or(alone, |line| line.position(arrival)))
     }
@@ -167,6 +199,10 @@ impl Ledger {
         })
     }
 
+    pub(super) fn wake_key(&self, key: KeyRef<'_>) {
+        self.read(key, |row| row.map(Row::front).unwrap_or_default()).into_iter().for_each(Waker::wake);
+    }
+
     pub(super) fn wake_all(&self) {
         let all: Vec<_> =
             self.state.lock().rows.iter().flat_map(|row| &row.lines).flat_map(|(_, line)| line.wakers()).collect();
@@ -182,6 +218,11 @@ impl Ledger {
         if hash == self.hash(key) { until_ms } else { 0 }
     }
 
+    /// Returns 128 random bits, which stay the same.
+    pub(super) fn secret(&self) -> [u64; 2] {
+        [1, 2].map(|word| self.seed.hash(&[word, word]))
+    }
+
     pub(super) fn seed_pauses(&self, seed: u64) {
         self.state.lock().random = Some(seed);
     }
@@ -192,6 +233,12 @@ impl Ledger {
         let random = state.random.get_or_insert_with(|| self.seed.hash(&[process.into(), 0]));
         *random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         1 + (*random >> 33) % max_ms
+    }
+}
+
+impl Extension for Arc<Ledger> {
+    fn holds_counts(&self, now_ms: u64) -> bool {
+        self.reserved.has_unexpired(now_ms)
     }
 }
 

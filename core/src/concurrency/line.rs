@@ -3,14 +3,11 @@
 //! Several waiters can have a check in flight, and the store can grant any of them. So grants belong to the line, and
 //! only its first waiter takes one.
 
-use crate::decision::Decision;
+use super::grants::Grant;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::mem;
 use core::task::Waker;
-
-/// An allowed decision of the store, and when its check was sent.
-pub(super) type Grant = (Decision, u64);
 
 /// Waiters are identified by their number of arrival.
 #[derive(Default)]
@@ -18,6 +15,12 @@ pub(super) struct Line {
     waiters: BTreeMap<u64, Waiter>,
     /// The grants that arrived out of turn, each with the waiter that received it.
     pub(super) grants: Vec<(u64, Grant)>,
+    /// Set when this process releases a place: the steady time at which the next waiter asks for it.
+    pub(super) free_at_ms: Option<u64>,
+    /// Since when attempts for this key have failed.
+    pub(super) outage_began_ms: Option<u64>,
+    /// The last waiter that was in line when the store denied one of them.
+    last_denied: Option<u64>,
 }
 
 struct Waiter {
@@ -71,6 +74,16 @@ impl Line {
         {
             next.room = next.room.max(room);
         }
+    }
+
+    /// Records that the store works, and has no room.
+    pub(super) fn deny_all(&mut self) {
+        self.outage_began_ms = None;
+        self.last_denied = self.waiters.keys().next_back().copied();
+    }
+
+    pub(super) fn was_denied(&self, arrival: u64) -> bool {
+        self.last_denied >= Some(arrival)
     }
 
     pub(super) fn uncover(&mut self, arrival: u64) {

@@ -1,8 +1,14 @@
 //! Concurrency limits: at most so many leases of a key at once, in any store.
 //!
 //! A lease is a grant in a sliding window of `lease_ms`, so those of a crashed process expire. The limit is a view of one
-//! wide limiter, so changing it keeps the leases. `acquire` takes a grant, `renewal` replaces it before it expires, and
-//! `lease` rolls it back. The `ledger` has this process's leases, and a `line` of waiters for each key and limit.
+//! wide limiter, so changing it keeps the leases.
+//!
+//! - `grants` is the interface to the store. Where a grant has an ID, its renewal and release can be repeated.
+//! - `attempt` asks the store once, and `admission` turns the outcome into a `lease` or a denial. `try_acquire` and
+//!   `acquire` are the calls over them; the second one keeps a `waiter` in a `line`.
+//! - `renewal` keeps a grant from expiring. `release` frees it, and `resend` repeats that until the store confirms it.
+//! - A `reservation` is a grant whose ID the user chooses.
+//! - The `ledger` has this process's leases. It decides in memory, and during an `outage`.
 //!
 //! This module is for bindings, and no part of the released interface. It does no I/O: whatever takes time is a
 //! [`Call`], or a background task of the store.
@@ -10,33 +16,39 @@
 #![cfg_attr(not(feature = "std"), allow(clippy::arc_with_non_send_sync, reason = "there is one thread"))]
 
 mod acquire;
+mod admission;
+mod attempt;
+mod grants;
 mod lease;
 mod ledger;
 mod line;
+mod outage;
 mod ranges;
+mod release;
 mod renewal;
+mod resend;
+mod reservation;
+mod reserved;
+mod time;
+mod try_acquire;
+mod waiter;
 
-pub use acquire::Acquired;
+pub use admission::Acquired;
 pub use lease::Lease;
 pub use ranges::{DEFAULT_LEASE_MS, LEASE_MS, LIMIT, Range, lease_ms_of, wide_policy};
+pub use resend::Releases;
 
-use crate::clock::Clock;
 use crate::decision::Decision;
-use crate::driver::{Call, CallError, Operation, Reply, Step, StoreCheck, Supervisor, Transport, Work};
-use crate::key::{AsKey, KeyRef, OwnedKey};
-use alloc::boxed::Box;
+use crate::driver::{Call, CallError, Operation, Query, Reply, Step, StoreRequest, Supervisor, Transport, Work};
+use crate::key::KeyRef;
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
 use core::task::Waker;
+use grants::Grants;
 use ledger::Ledger;
 use ranges::{WIDE_LIMIT, policy};
 use renewal::Schedule;
-
-/// How often a postponed rollback looks at the circuit breaker.
-const POSTPONE_MS: u64 = 100;
-/// Bounds how often all of them together do, because they run on the store's I/O thread.
-const MAX_POLLS_PER_MS: u64 = 10;
 
 /// A concurrency limit in one process. The child of a fork needs a new one.
 #[derive(Clone)]
@@ -45,11 +57,9 @@ pub struct Places {
     view: Arc<Supervisor>,
     limit: u32,
     lease_ms: u64,
-    is_in_memory: bool,
+    grants: Grants,
     ledger: Arc<Ledger>,
     schedule: Arc<Schedule>,
-    /// Each postponed rollback holds a reference. So does each view, which hardly changes the count.
-    postponed: Arc<()>,
     process: u32,
     process_id: fn() -> u32,
 }
@@ -69,15 +79,13 @@ impl Places {
             view: Arc::clone(wide),
             limit: WIDE_LIMIT,
             lease_ms,
-            is_in_memory: wide.profile.transport == Transport::Memory,
+            grants: Grants::of(wide.profile),
             ledger: wide.extension(),
             schedule: Arc::default(),
-            postponed: Arc::default(),
             process: process_id(),
             process_id,
         };
-        #[cfg(feature = "std")]
-        places.test_clock().inspect(|clock| clock.add_sleepers(&places.ledger));
+        places.wake_on_clock_steps(&places.ledger);
         places.with_limit(limit)
     }
 
@@ -103,15 +111,17 @@ impl Places {
 
     /// Starts counting the leases of a key. If the store has failed or the key is blocked, it counts those of this process.
     pub fn in_flight(&self, key: KeyRef<'_>) -> Call<u32> {
+        self.ledger.expire_reservations(self.now_ms());
         let own = self.ledger.held(key);
-        if self.needs_no_grants() {
+        if self.grants == Grants::None {
             return Call::done(own);
         }
-        let has_test_clock = self.test_clock().is_some();
-        Call::running(Count { peek: self.wide.check_in_store(key, false, None), own, has_test_clock })
+        let peek = Query::Apply(Operation::Decide { key, cost: 1, take: false });
+        let peek = self.wide.ask_store(peek, self.wide.check_timeout_ms(None));
+        Call::running(Count { peek, own, ledger_knows_more: self.ledger_knows_more() })
     }
 
-    /// Invalidates this process's leases, which are then neither renewed nor released, and starts clearing the store.
+    /// Invalidates this process's leases, which are then not renewed, and starts clearing the store.
     pub fn clear(&self) -> Call<Result<Reply, CallError>> {
         self.ledger.invalidate();
         self.wide.start(Operation::Clear, None)
@@ -134,45 +144,13 @@ impl Places {
         self.process != (self.process_id)()
     }
 
-    /// In memory the ledger knows every lease. But an edge worker can abandon a request without running any cleanup, so
-    /// there a lease still has to expire.
-    fn needs_no_grants(&self) -> bool {
-        cfg!(feature = "std") && self.is_in_memory
+    fn is_in_memory(&self) -> bool {
+        self.wide.profile.transport == Transport::Memory
     }
 
-    fn test_clock(&self) -> Option<&Clock> {
-        self.wide.settings().clock.as_ref()
-    }
-
-    /// Returns the time of renewals and timeouts.
-    fn now_ms(&self) -> u64 {
-        self.test_clock().map_or_else(|| self.wide.steady_ms(), Clock::now_ms)
-    }
-
-    /// Returns how long to sleep for that time to advance by `wait_ms`, or `None` if the clock wakes the caller.
-    fn timer_ms(&self, wait_ms: u64) -> Option<u64> {
-        self.test_clock().map_or(Some(wait_ms), |clock| clock.timer_ms(wait_ms))
-    }
-
-    /// Frees a grant. Dropping the call does not cancel that.
-    ///
-    /// A rollback is sent only once, because a second one could free another grant of the same millisecond. So it is
-    /// postponed while the store is known to be down.
-    fn roll_back(&self, key: KeyRef<'_>, grant: Option<Decision>) -> Call<()> {
-        let Some(grant) = grant else { return Call::done(()) };
-        // A test clock is user code, which must not run on the store's threads.
-        if self.test_clock().is_some() || !self.wide.awaits_probe(key) {
-            return self.wide.roll_back(key, grant, None, i64::MAX).map(drop);
-        }
-        let (wide, key, all) = (Arc::clone(&self.wide), OwnedKey::new(key), Arc::clone(&self.postponed));
-        let postponed = async move {
-            while !wide.is_closed() && wide.awaits_probe(key.as_key()) {
-                wide.backend().executor().sleep(POSTPONE_MS + Arc::strong_count(&all) as u64 / MAX_POLLS_PER_MS).await;
-            }
-            drop(wide.roll_back(key.as_key(), grant, None, i64::MAX));
-        };
-        self.wide.backend().executor().spawn(Box::pin(postponed), self.lease_ms);
-        Call::done(())
+    /// Returns whether the ledger can have places that a working store does not count.
+    fn ledger_knows_more(&self) -> bool {
+        self.can_outrun_renewals() || self.ledger.reserved.next_expiry_ms().is_some()
     }
 }
 
@@ -186,21 +164,17 @@ impl fmt::Debug for Places {
 }
 
 struct Count {
-    peek: StoreCheck,
+    peek: StoreRequest,
     own: u32,
-    has_test_clock: bool,
+    ledger_knows_more: bool,
 }
 
 impl Work<u32> for Count {
     fn poll(&mut self, waker: &Waker) -> Result<u32, Step<u32>> {
-        let Some(peek) = self.peek.poll(waker).answer()?.ok().filter(Decision::is_allowed) else { return Ok(self.own) };
-        // Until its next renewal, a degraded cluster can miss a lease, and a test clock can have jumped past its end.
-        let at_least = if peek.degraded || self.has_test_clock { self.own } else { 0 };
+        let peek = self.peek.poll(waker)?.ok().map(Reply::decision);
+        let Some(peek) = peek.filter(Decision::is_allowed) else { return Ok(self.own) };
+        // Until its next renewal, a degraded cluster can miss a lease.
+        let at_least = if peek.degraded || self.ledger_knows_more { self.own } else { 0 };
         Ok(WIDE_LIMIT.saturating_sub(Reply::Decision(peek).permits()).max(at_least))
     }
-}
-
-/// Returns the shorter of two sleeps, where `None` has no end.
-fn sooner(one_ms: Option<u64>, other_ms: Option<u64>) -> Option<u64> {
-    one_ms.into_iter().chain(other_ms).min()
 }

@@ -7,7 +7,7 @@ use core::time::Duration;
 
 pub const DEFAULT_LEASE_MS: u64 = 15_000;
 pub const LIMIT: Range = Range { name: "limit", min: 0, max: 1_000 };
-pub const LEASE_MS: Range = Range { name: "lease_ms", min: 1_000, max: 3_600_000 };
+pub const LEASE_MS: Range = Range { name: "lease_ms", min: 1_000, max: 86_400_000 };
 
 /// Part of the storage key. It is not a round number, so that tools can tell a concurrency limit from a rate limit.
 pub(super) const WIDE_LIMIT: u32 = 99_991;

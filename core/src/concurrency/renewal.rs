@@ -1,9 +1,12 @@
 //! Keeping leases from expiring. One call, and so one timer, serves any number of them.
 
+use super::Places;
+use super::grants::{Grants, Receipt};
 use super::lease::Claim;
-use super::{Places, sooner};
+use super::resend::{Releases, Resender};
+use super::time::sooner;
 use crate::decision::Decision;
-use crate::driver::{Call, Step, StoreCheck, Work};
+use crate::driver::{Call, Reply, Step, StoreRequest, Work};
 use crate::key::AsKey;
 use crate::sync::Lock;
 use alloc::collections::BTreeMap;
@@ -14,22 +17,25 @@ use core::task::Waker;
 
 /// Bounds the work of one poll, and the burst that the store sees.
 const MAX_IN_FLIGHT: usize = 512;
+/// The longest time for which a renewer outlasts its leases.
+const MAX_IDLE_MS: u64 = 5_000;
 
 /// Returns the time until the next renewal, by whether the store has just counted the lease.
 pub(super) fn next_renewal_ms(lease_ms: u64, is_counted: bool) -> u64 {
     lease_ms / if is_counted { 3 } else { 20 }
 }
 
-/// The leases that wait for their next renewal.
+/// The leases that wait for their next renewal, and their releases that wait for the store.
 #[derive(Default)]
 pub(super) struct Schedule {
     state: Lock<State>,
     is_for_one_lease: bool,
+    pub(super) releases: Arc<Releases>,
 }
 
 #[derive(Default)]
 struct State {
-    /// By due time and ID.
+    /// By due time and number.
     claims: BTreeMap<(u64, u64), Arc<Claim>>,
     /// `None` if no [`Renewer`] runs.
     waker: Option<Waker>,
@@ -49,7 +55,7 @@ impl Schedule {
         let mut own = Some(claim.state.lock()).filter(|own| own.schedule.is_none())?;
         let mut state = self.state.lock();
         (own.schedule, state.has_new_lease) = (Some(Arc::clone(self)), true);
-        state.claims.insert((own.due_ms, claim.id), Arc::clone(claim));
+        state.claims.insert((own.due_ms, claim.number), Arc::clone(claim));
         let (is_running, is_early) = (state.waker.is_some(), own.due_ms < state.wakes_ms);
         state.waker.get_or_insert_with(|| Waker::noop().clone());
         drop((state, own));
@@ -57,16 +63,26 @@ impl Schedule {
             self.wake();
         }
         (!is_running).then(|| {
-            #[cfg(feature = "std")]
-            places.test_clock().inspect(|clock| clock.add_sleepers(self));
-            let (places, schedule) = (Arc::clone(places), Arc::clone(self));
-            let (in_flight, max_in_flight) = (Vec::new(), max_in_flight.clamp(1, MAX_IN_FLIGHT));
-            Call::running(Renewer { places, schedule, in_flight, max_in_flight, stays_until_ms: 0, has_ended: false })
+            places.wake_on_clock_steps(self);
+            Call::running(Renewer {
+                places: Arc::clone(places),
+                schedule: Arc::clone(self),
+                in_flight: Vec::new(),
+                max_in_flight: max_in_flight.clamp(1, MAX_IN_FLIGHT),
+                resender: Resender::default(),
+                stays_until_ms: 0,
+                has_ended: false,
+            })
         })
     }
 
-    pub(super) fn remove(&self, due_ms: u64, id: u64) {
-        self.state.lock().claims.remove(&(due_ms, id));
+    pub(super) fn remove(&self, due_ms: u64, number: u64) {
+        self.state.lock().claims.remove(&(due_ms, number));
+        self.wake_if_for_one_lease();
+    }
+
+    /// Lets the renewer of a request end as soon as it has nothing left to do.
+    pub(super) fn wake_if_for_one_lease(&self) {
         if self.is_for_one_lease {
             self.wake();
         }
@@ -80,7 +96,7 @@ impl Schedule {
         Some(self.state.lock().claims.first_entry().filter(|first| first.key().0 <= now_ms)?.remove())
     }
 
-    fn wake(&self) {
+    pub(super) fn wake(&self) {
         let waker = self.state.lock().waker.clone();
         waker.into_iter().for_each(Waker::wake);
     }
@@ -98,6 +114,7 @@ struct Renewer {
     schedule: Arc<Schedule>,
     in_flight: Vec<Renewal>,
     max_in_flight: usize,
+    resender: Resender,
     /// It outlasts its leases until this steady time, so that short jobs do not each start a task.
     stays_until_ms: u64,
     has_ended: bool,
@@ -111,9 +128,9 @@ impl Work<()> for Renewer {
         }
         let _replaced = schedule.state.lock().waker.replace(waker.clone());
         let (now_ms, period_ms) = (places.now_ms(), next_renewal_ms(places.lease_ms, true));
-        let mut sleep_ms = Some(period_ms);
+        let mut sleep_ms = Some(period_ms.min(MAX_IDLE_MS));
         let mut is_pending = |renewal: &mut Renewal| {
-            let Err(Step::Sleep(wait_ms)) = renewal.poll(waker) else { return false };
+            let Err(Step::Sleep(wait_ms)) = renewal.poll(schedule, waker) else { return false };
             sleep_ms = sooner(sleep_ms, wait_ms);
             true
         };
@@ -126,26 +143,34 @@ impl Work<()> for Renewer {
             }
         }
 
-        let steady_ms = places.wide.steady_ms();
+        let resend_ms = match places.has_store_timers() {
+            true => None,
+            false => self.resender.poll(places, schedule, self.max_in_flight.saturating_sub(in_flight.len()), waker),
+        };
+
+        let steady_ms = places.steady_ms();
         let mut state = schedule.state.lock();
         if mem::take(&mut state.has_new_lease) && !schedule.is_for_one_lease {
-            self.stays_until_ms = steady_ms + period_ms;
+            self.stays_until_ms = steady_ms + period_ms.min(MAX_IDLE_MS);
         }
-        if state.claims.is_empty() && in_flight.is_empty() && steady_ms >= self.stays_until_ms {
+        let has_releases = !places.has_store_timers() && !schedule.releases.is_empty();
+        let is_idle = state.claims.is_empty() && in_flight.is_empty() && !has_releases && resend_ms.is_none();
+        if is_idle && steady_ms >= self.stays_until_ms {
             (state.waker, self.has_ended) = (None, true);
             return Ok(());
         }
         let next = state.claims.keys().next().filter(|_| in_flight.len() < self.max_in_flight);
         let wait_ms = next.map_or(period_ms, |(due_ms, _)| due_ms.saturating_sub(now_ms));
         state.wakes_ms = now_ms + wait_ms;
-        Err(Step::Sleep(if wait_ms == 0 { Some(0) } else { sooner(sleep_ms, places.timer_ms(wait_ms)) }))
+        let renewal_ms = if wait_ms == 0 { Some(0) } else { places.timer_ms(wait_ms) };
+        Err(Step::Sleep(sooner(sooner(sleep_ms, resend_ms), renewal_ms)))
     }
 }
 
 impl Drop for Renewer {
     fn drop(&mut self) {
         if self.places.is_inherited() {
-            mem::forget((mem::take(&mut self.in_flight), Arc::clone(&self.places)));
+            mem::forget((mem::take(&mut self.in_flight), mem::take(&mut self.resender), Arc::clone(&self.places)));
         } else if !self.has_ended {
             self.in_flight.clear();
             let _waker = self.schedule.state.lock().waker.take();
@@ -153,53 +178,61 @@ impl Drop for Renewer {
     }
 }
 
-/// One renewal: a check in the wide limiter, then the rollback of the grant that it replaces.
-///
-/// It is a check because the driver rolls back a late one. A late charge would leak a place.
+/// One renewal: a put in the wide limiter, where a lease that the store has lost also fits above the limit.
 struct Renewal {
     claim: Arc<Claim>,
     sent_ms: u64,
-    check: StoreCheck,
-    rollback: Option<Call<()>>,
+    put: StoreRequest,
 }
 
 impl Renewal {
     fn start(claim: Arc<Claim>, sent_ms: u64) -> Option<Renewal> {
-        let is_valid = claim.is_valid();
-        Some(claim.state.lock()).filter(|state| is_valid && state.schedule.is_some())?.is_renewing = true;
+        if !claim.is_valid() {
+            return None;
+        }
+        let query = claim.state.lock().receipt.as_mut()?.begin_put(claim.key.as_key());
+        let wide = &claim.places.wide;
         // If it ended at the deadline, a slow store would renew nothing.
-        let left_ms = next_renewal_ms(claim.places.lease_ms, true).max(claim.places.wide.settings().deadline_ms);
-        let check = claim.places.wide.check_in_store(claim.key.as_key(), true, Some(left_ms));
-        Some(Renewal { claim, sent_ms, check, rollback: None })
+        let left_ms = next_renewal_ms(claim.places.lease_ms, true).max(wide.settings().deadline_ms);
+        let put = wide.ask_store(query, wide.check_timeout_ms(Some(left_ms)));
+        Some(Renewal { claim, sent_ms, put })
     }
 
-    fn poll(&mut self, waker: &Waker) -> Result<(), Step<()>> {
-        if let Some(rollback) = &mut self.rollback {
-            return rollback.poll(waker).answer();
-        }
+    fn poll(&mut self, schedule: &Arc<Schedule>, waker: &Waker) -> Result<(), Step<()>> {
         let (places, key) = (&self.claim.places, self.claim.key.as_key());
-        let result = self.check.poll(waker).answer()?.map_err(|failure| places.wide.report_failure(key, &failure));
-        let (mut spare, is_valid) = (result.ok().filter(Decision::is_allowed), self.claim.is_valid());
-        let from_ms = if spare.is_some() { self.sent_ms } else { places.now_ms() };
-        let mut state = self.claim.state.lock();
-        state.due_ms = from_ms + next_renewal_ms(places.lease_ms, spare.is_some());
-        if spare.is_some() && is_valid && state.schedule.is_some() {
-            mem::swap(&mut state.grant, &mut spare);
+        let result = self.put.poll(waker)?;
+        if let Err(failure) = &result {
+            places.wide.report_failed_check(key, failure, places.wide.fallback_for(failure).effect());
+        } else {
+            places.ledger.outage.end();
         }
+        let has_ended = result.is_ok() || !self.put.was_sent;
+        let grant = result.ok().map(Reply::decision).filter(Decision::is_allowed);
+        // The store has counted the lease from some time after the sending.
+        let from_ms = if grant.is_some() { self.sent_ms } else { places.now_ms() };
+        let is_valid = self.claim.is_valid();
+
+        let mut state = self.claim.state.lock();
+        state.due_ms = from_ms + next_renewal_ms(places.lease_ms, grant.is_some());
+        let unused = match &mut state.receipt {
+            Some(receipt @ Receipt::WithId { .. }) if !is_valid => Some(*receipt),
+            Some(receipt) if is_valid && has_ended => receipt.end_put(grant),
+            // The lease has ended meanwhile. If it had an ID, its release has left a tombstone.
+            _ => (places.grants != Grants::WithIds).then_some(Receipt::Anonymous(grant)),
+        };
         drop(state);
-        self.rollback.insert(places.roll_back(key, spare)).poll(waker).answer()
+        if let Some(unused) = unused {
+            drop(places.release(key, unused, Some(schedule)));
+        }
+        Ok(())
     }
 }
 
 impl Drop for Renewal {
     fn drop(&mut self) {
-        let mut state = self.claim.state.lock();
-        state.is_renewing = false;
+        let state = self.claim.state.lock();
         if let Some(schedule) = &state.schedule {
-            schedule.state.lock().claims.insert((state.due_ms, self.claim.id), Arc::clone(&self.claim));
+            schedule.state.lock().claims.insert((state.due_ms, self.claim.number), Arc::clone(&self.claim));
         }
-        let releaser = state.releaser.take();
-        drop(state);
-        releaser.into_iter().for_each(Waker::wake);
     }
 }

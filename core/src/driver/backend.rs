@@ -65,7 +65,7 @@ impl Transport {
     }
 
     /// Connections need an operating system. Without one, the compiler drops the code for them.
-    pub(super) fn has_connections(self) -> bool {
+    pub(crate) fn has_connections(self) -> bool {
         cfg!(feature = "std") && self == Transport::Connections
     }
 }
@@ -219,7 +219,7 @@ pub struct Broken {
 
 impl Backend for Broken {
     fn profile(&self) -> Profile {
-        Profile::new(Capabilities::Remote, Transport::Shards(1))
+        Profile { has_lease_ids: true, ..Profile::new(Capabilities::Remote, Transport::Shards(1)) }
     }
 
     fn describe(&self) -> String {

@@ -1,30 +1,45 @@
 //! What a layer above the driver needs in order to bring its own local fallback.
 
 use super::breaker::Breaker;
-use super::call::Call;
+use super::call::{Call, Step};
 use super::deny_cache::Ticket;
 use super::error::Failure;
 use super::fallback::choose;
 use super::mode::Mode;
 use super::query::Query;
-use super::request::LATE_MS;
+use super::request::{LATE_MS, Outcome};
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
 use super::warnings::Topic;
+use crate::algorithm::Action;
 use crate::decision::Decision;
 use crate::key::KeyRef;
-use crate::operation::Operation;
+use crate::operation::{Operation, Reply};
 use crate::sync::Shared;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use core::any::Any;
+use core::task::Waker;
 
 /// State that such a layer keeps with a limit. The type is erased, so a program without the layer has none of its code.
-pub(crate) trait Extension: Any + Shared {}
+pub(crate) trait Extension: Any + Shared {
+    /// Returns whether forgetting this state, while the limit has no handle, could change a decision.
+    fn holds_counts(&self, now_ms: u64) -> bool;
+}
 
-impl<T: Any + Shared> Extension for T {}
+/// A request that only the store can answer. It has no deny cache, fallback or stats.
+pub(crate) struct StoreRequest {
+    call: Call<Outcome>,
+    /// False if the store has certainly not received it, as when the circuit breaker is open.
+    pub(crate) was_sent: bool,
+}
 
-pub(crate) type StoreCheck = Call<Result<Decision, Failure>>;
+impl StoreRequest {
+    pub(crate) fn poll<T>(&mut self, waker: &Waker) -> Result<Result<Reply, Failure>, Step<T>> {
+        let Outcome { reply, failure } = self.call.poll(waker).answer()?;
+        Ok(failure.map_or(Ok(reply), Err))
+    }
+}
 
 impl Supervisor {
     /// Returns the state that all handles of the limit share in this process.
@@ -38,33 +53,55 @@ impl Supervisor {
         self.limit.clock.now_ms()
     }
 
-    /// Starts a check or a peek of one permit without deny cache, fallback and stats. A late grant is rolled back.
-    ///
-    /// `left_ms` is what remains of the caller's timeout, if it has one. Such a call outlasts the deadline while the store
-    /// is only busy.
-    pub(crate) fn check_in_store(self: &Arc<Self>, key: KeyRef<'_>, take: bool, left_ms: Option<u64>) -> StoreCheck {
+    /// Returns how long a check may take. `left_ms` is what remains of the caller's timeout, if it has one. Such a check
+    /// outlasts the deadline while the store is only busy.
+    pub(crate) fn check_timeout_ms(&self, left_ms: Option<u64>) -> u64 {
         let deadline_ms = self.settings.deadline_ms;
         // The request can be sent until this timeout, and a late grant must still find its background task.
-        let timeout_ms = Mode::of_try(left_ms).timeout_ms(deadline_ms).min(deadline_ms.max(LATE_MS / 2));
-        self.request(Operation::Decide { key, cost: 1, take }, None, Mode::Strict { timeout_ms, fails_fast: true })
-            .map(|outcome| outcome.failure.map_or_else(|| Ok(outcome.reply.decision()), Err))
+        Mode::of_try(left_ms).timeout_ms(deadline_ms).min(deadline_ms.max(LATE_MS / 2))
     }
 
-    /// Returns whether the circuit breaker of a key is open, and has a background probe that will close it.
-    pub(crate) fn awaits_probe(&self, key: KeyRef<'_>) -> bool {
-        let breaker = self.profile.transport.has_connections().then(|| Breaker::new(self, Some(key), None));
-        let open = breaker.filter(|breaker| breaker.is_open(self.settings.deadline_ms, self.steady_ms()));
-        open.inspect(|breaker| breaker.probe_if_open(self, Some(key))).is_some()
+    /// Starts a request that fails at once while the circuit breaker is open. A late grant without an ID is rolled back.
+    pub(crate) fn ask_store(self: &Arc<Self>, query: Query<KeyRef<'_>>, timeout_ms: u64) -> StoreRequest {
+        self.store_request(query, Mode::Strict { timeout_ms, fails_fast: true })
     }
 
-    /// Warns of a failed [`check_in_store`](Supervisor::check_in_store), and returns who decides instead.
-    pub(crate) fn report_failure(self: &Arc<Self>, key: KeyRef<'_>, failure: &Failure) -> OnFailure {
-        let check = Operation::Decide { key, cost: 1, take: true };
-        let rule = choose(&check, Mode::Immediate, failure, self.settings.on_failure);
-        let ticket = Ticket::new(self, Query::Apply(check), 0, false, Mode::Immediate);
+    /// Starts the release of a lease. Polling it runs no user code.
+    pub(crate) fn release_in_store(self: &Arc<Self>, query: Query<KeyRef<'_>>) -> StoreRequest {
+        self.store_request(query, Mode::LeaseRelease { is_last_try: !matches!(query, Query::Lease { .. }) })
+    }
+
+    fn store_request(self: &Arc<Self>, query: Query<KeyRef<'_>>, mode: Mode) -> StoreRequest {
+        match self.query(query, None, mode).into_done() {
+            Ok(outcome) => StoreRequest { call: Call::done(outcome), was_sent: !self.is_remote() },
+            Err(call) => StoreRequest { call, was_sent: true },
+        }
+    }
+
+    /// Returns the denial of a view whose limit is 0.
+    pub(crate) fn exceeds_limit(&self, now_ms: u64) -> Decision {
+        self.rules().records.exceeds_limit(Action::Peek(1), now_ms)
+    }
+
+    /// Returns who decides a check that has failed.
+    pub(crate) fn fallback_for(&self, failure: &Failure) -> OnFailure {
+        choose(&Operation::Decide { key: (), cost: 1, take: true }, Mode::Immediate, failure, self.settings.on_failure)
+    }
+
+    /// Warns that a failed check has an effect.
+    pub(crate) fn report_failed_check(&self, key: KeyRef<'_>, failure: &Failure, effect: &str) {
+        self.report(key, Topic::of_read(failure), failure, effect);
+    }
+
+    /// Warns that a failed release has an effect.
+    pub(crate) fn report_failed_release(&self, key: KeyRef<'_>, failure: &Failure, effect: &str) {
+        self.report(key, Topic::Refund, failure, effect);
+    }
+
+    fn report(&self, key: KeyRef<'_>, topic: Topic, failure: &Failure, effect: &str) {
+        let ticket = Ticket::new(self, Query::Apply(Operation::Remaining(key)), 0, false, Mode::Immediate);
         let breaker = Breaker::new(self, Some(key), ticket.key_hash());
-        self.queue_warning(Topic::of_read(failure), rule.effect(), failure, &breaker.health, true);
+        self.queue_warning(topic, effect, failure, &breaker.health, topic != Topic::Refund);
         self.emit_warnings();
-        rule
     }
 }

@@ -118,9 +118,6 @@ impl Supervisor {
         health: &Arc<Health>,
     ) -> Option<Decision> {
         let (topic, effect) = Topic::of_write(&operation).filter(|_| mode.has_fallback())?;
-        // Not in WebAssembly, where every worker with a store would load the second text.
-        let is_lease = cfg!(feature = "std") && topic == Topic::Refund && self.limit.extension.get().is_some();
-        let effect = if is_lease { "releases may be lost" } else { effect };
         self.queue_warning(topic, effect, failure, health, operation.takes_or_blocks());
         matches!(operation, Operation::Charge { .. }).then(|| self.run_locally(operation, now_ms))?
     }

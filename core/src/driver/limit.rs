@@ -80,7 +80,9 @@ impl Limit {
             local.sweep();
             !local.is_empty()
         };
-        self.used_local().is_some_and(has_keys) || self.deny_cache.holds_any(now_ms)
+        self.used_local().is_some_and(has_keys)
+            || self.deny_cache.holds_any(now_ms)
+            || self.extension.get().is_some_and(|extension| extension.holds_counts(now_ms))
     }
 
     pub(super) fn local(&self, max_identities: u64) -> Option<&Limiter> {

@@ -59,7 +59,7 @@ pub(crate) use call::Work;
 pub use call::{Call, Step};
 pub use error::{CallError, Failure};
 pub use executor::Executor;
-pub(crate) use extension::StoreCheck;
+pub(crate) use extension::{Extension, StoreRequest};
 pub use function::{FunctionStore, Incrementer};
 pub use health::Health;
 #[cfg(feature = "std")]

@@ -18,6 +18,9 @@ pub(super) enum Mode {
     Rollback { left_ms: i64 },
     /// Another attempt to store a block that the store has not confirmed. If it succeeds, up to `followers` more are sent.
     Resend { followers: u8 },
+    /// The release of a lease. It returns a failure, and emits no warning, so a thread of the store may poll it. It is
+    /// still sent after the deadline if it `is_last_try`.
+    LeaseRelease { is_last_try: bool },
 }
 
 impl Mode {
@@ -30,7 +33,7 @@ impl Mode {
     pub(super) fn timeout_ms(self, deadline_ms: u64) -> u64 {
         let with_overtime = |left_ms| OVERTIME_MS.min(deadline_ms).saturating_add_signed(left_ms);
         match self {
-            Mode::Immediate | Mode::Resend { .. } => deadline_ms,
+            Mode::Immediate | Mode::Resend { .. } | Mode::LeaseRelease { .. } => deadline_ms,
             Mode::Waiting { left_ms } => with_overtime(left_ms),
             Mode::Strict { timeout_ms, .. } => timeout_ms,
             Mode::Rollback { left_ms } => with_overtime(left_ms).min(deadline_ms),

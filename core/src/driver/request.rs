@@ -67,6 +67,8 @@ struct InFlight {
     stand_in: Option<Decision>,
     /// Whether the limit's late grants have an entry for this request that still waits for its reply.
     is_expected: bool,
+    /// Whether it is a [`Query::Lease`]. Its sender releases a late grant, by the ID.
+    has_lease_id: bool,
     /// For a rollback: it shows other calls that permits are on their way back.
     hold: Option<Hold>,
 }
@@ -118,6 +120,7 @@ impl Supervisor {
             is_settled: false,
             stand_in: None,
             is_expected: false,
+            has_lease_id: matches!(query, Query::Lease { .. }),
             hold: None,
         };
 
@@ -137,8 +140,8 @@ impl Supervisor {
 
         let ends_ms = now_ms.saturating_add(timeout_ms);
         let send_until_ms = match mode {
-            Mode::Strict { .. } => ends_ms,
-            Mode::Rollback { .. } => now_ms + LATE_MS,
+            Mode::Strict { .. } | Mode::LeaseRelease { is_last_try: false } => ends_ms,
+            Mode::Rollback { .. } | Mode::LeaseRelease { is_last_try: true } => now_ms + LATE_MS,
             Mode::Immediate | Mode::Waiting { .. } | Mode::Resend { .. } => ends_ms.min(now_ms + deadline_ms),
         };
         let is_awaited = !matches!(mode, Mode::Rollback { .. }) || !in_flight.breaker.is_open(deadline_ms, now_ms);
@@ -273,6 +276,9 @@ impl InFlight {
 
     /// Tracks a check whose grant may come after its caller has left. Unless that was allowed, the key gets a hold.
     fn expect_late_grant(&mut self) {
+        if self.has_lease_id {
+            return;
+        }
         let (limit, operation) = (&self.supervisor.limit, self.ticket.to_send(self.operation.map(|key| key)));
         let Operation::Decide { key, take: true, .. } = operation else { return };
         if let Some(stand_in) = self.stand_in {
@@ -322,7 +328,9 @@ impl InFlight {
         self.is_settled = true;
         let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
         supervisor.observe(operation, &self.ticket, Some(&reply), self.now_ms());
-        if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation) {
+        if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation)
+            && !self.has_lease_id
+        {
             if self.stand_in.is_none() {
                 supervisor.discard(key, reply.decision(), self.at_ms);
             } else if mem::take(&mut self.is_expected)

@@ -37,7 +37,7 @@ impl Supervisor {
     /// `written_to` is the server, if the reply shows that it has stored something.
     #[inline]
     pub(super) fn catch_up(self: &Arc<Self>, at_ms: Option<u64>, mode: Mode, written_to: Option<&Arc<Health>>) {
-        if matches!(mode, Mode::Resend { .. } | Mode::Rollback { .. }) {
+        if matches!(mode, Mode::Resend { .. } | Mode::Rollback { .. } | Mode::LeaseRelease { .. }) {
             return;
         }
         self.report_recovery(written_to);

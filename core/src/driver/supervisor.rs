@@ -164,15 +164,20 @@ impl Supervisor {
         at_ms: Option<u64>,
         left_ms: i64,
     ) -> Call<Result<Reply, CallError>> {
+        let operation = self.rollback_of(key, decision);
+        match self.validate(&operation, at_ms) {
+            Err(error) if decision.decided_by != DecidedBy::Local => Call::done(Err(error)),
+            _ => self.request(operation, at_ms, Mode::Rollback { left_ms }).map(|outcome| Ok(outcome.reply)),
+        }
+    }
+
+    /// Returns the operation that rolls back a decision.
+    pub(crate) fn rollback_of<'a>(&self, key: KeyRef<'a>, decision: Decision) -> Operation<KeyRef<'a>> {
         // A refund subtracts what a bucket has refilled since the grant, so it is only for stores without `Release`.
         let is_local = decision.decided_by == DecidedBy::Local;
-        let operation = match decision.is_allowed() && (is_local || self.backend.can_release(key)) {
+        match decision.is_allowed() && (is_local || self.backend.can_release(key)) {
             true => Operation::Release { key, decision },
             false => Operation::Refund { key, decision },
-        };
-        match self.validate(&operation, at_ms) {
-            Err(error) if !is_local => Call::done(Err(error)),
-            _ => self.request(operation, at_ms, Mode::Rollback { left_ms }).map(|outcome| Ok(outcome.reply)),
         }
     }
 
@@ -278,7 +283,7 @@ impl Supervisor {
         self.settings.clock.as_ref().map(Clock::now_ms)
     }
 
-    pub(super) fn is_remote(&self) -> bool {
+    pub(crate) fn is_remote(&self) -> bool {
         !matches!(self.profile.capabilities, Capabilities::Direct { .. })
     }
 

@@ -90,6 +90,10 @@ impl Terms {
             Kind::Denied if !is_known(decision) => {
                 (429, CAPACITY, ["The server cannot count requests now. ", &*again()].concat())
             }
+            Kind::Denied if self.is_concurrency_limit && !decision.blocked => {
+                let text = ["Too many requests are in flight under policy ", &*unescaped(quoted), ". ", &*again()];
+                (429, QUOTA, text.concat())
+            }
             Kind::Denied => (429, QUOTA, ["Policy ", &*unescaped(quoted), " is used up. ", &*again()].concat()),
             Kind::ExceedsLimit => {
                 let name = unescaped(quoted);

@@ -69,6 +69,7 @@ pub struct Terms {
     pub(super) policies: String,
     pub(super) style: FieldStyle,
     pub(super) saturated_status: u16,
+    pub(super) is_concurrency_limit: bool,
 }
 
 impl Terms {
@@ -107,7 +108,17 @@ impl Terms {
         let shown: Vec<String> = distinct(names.iter().map(String::as_str)).into_iter().map(Into::into).collect();
         let policies = policy_items(&shown, &quotas);
         let names_are_given = !options.names.is_empty();
-        Ok(Terms { names, names_are_given, shown, quotas, policies, style: options.fields, saturated_status })
+        let style = options.fields;
+        Ok(Terms {
+            names,
+            names_are_given,
+            shown,
+            quotas,
+            policies,
+            style,
+            saturated_status,
+            is_concurrency_limit: false,
+        })
     }
 
     /// Validates the options for a concurrency limit. Its policy has the unit `concurrent-requests`, and no window.
@@ -117,7 +128,7 @@ impl Terms {
     pub fn concurrency(limit: u32, options: &TermsOptions) -> Result<Terms, Error> {
         let terms = Terms::new(&[Policy::sliding_window(1, Duration::from_secs(1))], options)?;
         let quotas = Vec::from([[";q=", Decimal::of(limit.into()).as_str(), ";qu=\"concurrent-requests\""].concat()]);
-        Ok(Terms { policies: policy_items(&terms.shown, &quotas), quotas, ..terms })
+        Ok(Terms { policies: policy_items(&terms.shown, &quotas), quotas, is_concurrency_limit: true, ..terms })
     }
 }
 

@@ -29,7 +29,7 @@ class Concurrency:
         limit: The number of places per key, 0 to 1,000. Changing it keeps the leases.
         name: The name of the limit in the store and in response headers. `store` requires one.
         store: A URL, a `Cluster` or the result of `redis_through`, as for `shared`. By default places are in process.
-        lease_ms: How long a crashed process keeps its places, 1,000 to 3,600,000 milliseconds. It is part of the
+        lease_ms: How long a crashed process keeps its places, 1,000 to 86,400,000 milliseconds. It is part of the
             storage key. Defaults to 15,000.
         on_store_error: What happens during a store failure: `"local"` (each process enforces the limit, the default),
             `"allow"` (fail open) or `"deny"` (fail closed).

@@ -121,7 +121,7 @@ def test_generators_hold_their_place_until_they_end() -> None:
         ({"limit": 1001}, ValueError, "limit is 1001, must be an integer from 0 to 1000"),
         ({"limit": -1}, ValueError, "limit is -1, must"),
         ({"limit": True}, TypeError, "limit is True, must"),
-        ({"lease_ms": 15}, ValueError, "lease_ms is 15, must be an integer from 1000 to 3600000"),
+        ({"lease_ms": 15}, ValueError, "lease_ms is 15, must be an integer from 1000 to 86400000"),
         ({"store": "memory://"}, TypeError, "without a name"),
         ({"store": lambda *_: 1, "name": "a"}, ValueError, "needs one of the built-in stores"),
     ],

@@ -36,8 +36,8 @@ pub struct Concurrency {
 impl Options {
     /// Opens a concurrency limit of 0 to 1,000 leases per key. Here `on_store_error` defaults to `local`.
     ///
-    /// A crashed process keeps its places for up to `lease_ms`: 1,000 to 3,600,000, or `None` for 15,000. Limits with the
-    /// same store, name and `lease_ms` share their leases.
+    /// A crashed process keeps its places for up to `lease_ms`: 1,000 to 86,400,000, or `None` for 15,000. Limits with
+    /// the same store, name and `lease_ms` share their leases.
     ///
     /// # Errors
     /// If a number, the name or the URL is invalid, a lockout is set, or the store is a function.
@@ -86,7 +86,13 @@ impl Handle {
     pub fn places(&self, limit: u64) -> Result<Arc<Places>, String> {
         let Kind::Stored(stored) = &self.0 else { unreachable!("it was opened with a store") };
         // Code inside `with` would be in the WebAssembly file of all stores.
-        Places::new(&stored.with(Arc::clone), limit, process_id)
+        let wide = stored.with(Arc::clone);
+        let places = Places::new(&wide, limit, process_id)?;
+        #[cfg(not(target_os = "unknown"))]
+        if let Some(releases) = places.background_releases() {
+            crate::exit::await_at_exit(releases, wide.settings().deadline_ms);
+        }
+        Ok(places)
     }
 }
 

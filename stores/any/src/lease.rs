@@ -13,6 +13,7 @@ use tokio::runtime::Builder;
 static RENEWALS: RuntimeThread = RuntimeThread::new("ratelimit-lease", Builder::enable_time);
 
 /// A place in a [`Concurrency`] limit. Dropping it frees the place, without waiting for a remote store.
+/// On Unix, a normal exit of the process waits up to one deadline for that.
 ///
 /// The child of a fork neither renews nor releases its parent's leases.
 #[derive(Debug)]
@@ -25,7 +26,8 @@ impl Lease {
         self.0.decision()
     }
 
-    /// Frees the place, and lets you wait for the store, as before the process exits. If the store fails, the lease expires.
+    /// Frees the place, and lets you wait for the store, for at most one deadline. If Redis or PostgreSQL fails, the release
+    /// is repeated in the background. In another store the lease may have to expire.
     pub fn release(mut self) -> Pending<()> {
         self.start_release().into()
     }
@@ -69,6 +71,17 @@ impl fmt::Display for AcquireError {
 
 impl std::error::Error for AcquireError {}
 
+/// A lease or a denial, unless the call has failed.
+type Acquired<L> = Result<Result<L, Decision>, CallError>;
+
+fn renewed(acquired: Acquired<concurrency::Lease>) -> Acquired<Lease> {
+    Ok(acquired?.map(Lease::renewed))
+}
+
+fn flatten(acquired: Acquired<Lease>) -> Result<Lease, AcquireError> {
+    acquired.map_err(AcquireError::Call)?.map_err(AcquireError::Denied)
+}
+
 impl Concurrency {
     /// Takes a place if one is free and no call of this process waits for it.
     pub fn try_acquire(&self, key: impl AsKey) -> Pending<Result<Lease, AcquireError>> {
@@ -81,22 +94,28 @@ impl Concurrency {
         key: impl AsKey,
         timeout: impl Into<Option<Duration>>,
     ) -> Pending<Result<Lease, AcquireError>> {
-        let call = self.start_acquire(key.as_key(), timeout.into());
-        call.map(|result| result.map_err(AcquireError::Call)?.map_err(AcquireError::Denied)).into()
+        self.start_acquire(key.as_key(), timeout.into()).map(flatten).into()
+    }
+
+    /// Takes a place for async middleware, which may repeat a denied check once.
+    #[doc(hidden)]
+    pub fn acquire_for_request(&self, key: impl AsKey) -> Pending<Result<Lease, AcquireError>> {
+        self.start_acquire_for_request(key.as_key()).map(flatten).into()
     }
 
     /// Starts taking a lease that this crate's thread renews.
     #[doc(hidden)]
-    pub fn start_acquire(
-        &self,
-        key: KeyRef<'_>,
-        timeout: Option<Duration>,
-    ) -> Call<Result<Result<Lease, Decision>, CallError>> {
-        self.with(|places| places.acquire(key, timeout)).map(|result| Ok(result?.map(Lease::renewed)))
+    pub fn start_acquire(&self, key: KeyRef<'_>, timeout: Option<Duration>) -> Call<Acquired<Lease>> {
+        self.with(|places| places.acquire(key, timeout)).map(renewed)
     }
 
-    /// Counts the places that a key holds. A lease counts twice during its renewal. While the store has failed, only
-    /// this process's leases count.
+    #[doc(hidden)]
+    pub fn start_acquire_for_request(&self, key: KeyRef<'_>) -> Call<Acquired<Lease>> {
+        self.with(|places| places.acquire_for_request(key)).map(renewed)
+    }
+
+    /// Counts the places that a key holds. While the store has failed, only this process's leases count. In the file store
+    /// and in a cluster, a lease counts twice during its renewal.
     pub fn in_flight(&self, key: impl AsKey) -> Pending<u32> {
         self.with(|places| places.in_flight(key.as_key())).into()
     }

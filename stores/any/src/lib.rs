@@ -38,6 +38,8 @@ mod address;
 #[cfg(target_os = "unknown")]
 mod bare;
 mod concurrency;
+#[cfg(not(target_os = "unknown"))]
+mod exit;
 mod handle;
 #[cfg(not(target_os = "unknown"))]
 mod lease;
@@ -51,6 +53,8 @@ mod process;
 mod quotas;
 #[cfg(not(target_os = "unknown"))]
 mod registry;
+#[cfg(not(target_os = "unknown"))]
+mod reservation;
 mod source;
 mod testing;
 #[cfg(not(target_os = "unknown"))]

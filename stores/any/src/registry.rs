@@ -167,7 +167,7 @@ fn close_unused(now_ms: u64) {
         let is_needed = match &counts {
             Some(Counts::Memory(limiter)) => {
                 limiter.sweep();
-                !limiter.is_empty()
+                !limiter.is_empty() || limit.holds_counts()
             }
             _ => limit.holds_counts(),
         };

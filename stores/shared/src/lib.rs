@@ -47,7 +47,7 @@ pub use legacy::{Fallback, FallbackOptions};
 pub use legacy::{Shared, SharedOptions};
 #[cfg(target_os = "macos")]
 pub use process::is_forked;
-pub use process::{PerProcess, process_id};
+pub use process::{PerProcess, at_exit, process_id};
 #[doc(hidden)]
 pub use ratelimit_core::driver::Times;
 #[doc(inline)]

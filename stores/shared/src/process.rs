@@ -1,4 +1,4 @@
-//! Per-process values that are recreated after a fork.
+//! The life of the process: values that are recreated after a fork, and work at its exit.
 
 use arc_swap::ArcSwapOption;
 use std::mem;
@@ -74,6 +74,19 @@ fn read_process_id() -> u32 {
     let process = std::process::id();
     PROCESS.store(process, Ordering::Relaxed);
     process
+}
+
+/// Runs a function at a normal exit, while the background threads still run. On Windows it does nothing, because a DLL's
+/// handlers run after those threads have been killed.
+#[doc(hidden)]
+#[cfg_attr(not(unix), allow(unused_variables, reason = "nothing is registered"))]
+pub fn at_exit(run: extern "C" fn()) {
+    #[cfg(unix)]
+    #[allow(unsafe_code, reason = "the standard library has no exit handlers")]
+    // SAFETY: the handler is a safe function, and the C library calls it before it unloads this code.
+    unsafe {
+        libc::atexit(run);
+    }
 }
 
 /// Returns whether this process was forked and has not called `exec` since. Apple's frameworks can crash in such a

@@ -73,7 +73,7 @@ async fn acquire(
     let key = settings.key_async(parts).await;
     let (decision, lease) = match &key {
         None => (None, None),
-        Some(key) => match limited.0.jobs.try_acquire(key).await {
+        Some(key) => match limited.0.jobs.acquire_for_request(key).await {
             Ok(lease) => (Some(*lease.decision()), Some(lease)),
             Err(AcquireError::Denied(denial)) => (Some(denial), None),
             Err(_) => return None,

@@ -86,7 +86,7 @@ for (const [build, { concurrency, ManualClock, redisThrough }] of builds) {
       assert.throws(() => concurrency(limit), { message });
       assert.throws(() => concurrency(3).withLimit(limit), { message });
     }
-    assert.throws(() => concurrency(1, { leaseMs: 999 }), /leaseMs is 999, must be an integer from 1000 to 3600000/);
+    assert.throws(() => concurrency(1, { leaseMs: 999 }), /leaseMs is 999, must be an integer from 1000 to 86400000/);
     assert.throws(() => concurrency(1, { lockoutMs: 5 }), /unknown option lockoutMs/);
     assert.throws(() => concurrency(1, { store: "memory://" }), /name is undefined/);
     assert.throws(() => concurrency(1, { name: "a", store: () => 1 }), /store can only count calls/);

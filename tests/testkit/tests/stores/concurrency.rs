@@ -186,7 +186,7 @@ fn keys_and_waiters_are_bounded() {
 fn invalid_options_are_named() {
     let error = |options: Options, limit, lease_ms| options.open_concurrency(limit, lease_ms).unwrap_err().to_string();
     assert_eq!(error(Options::new(), 1_001, None), "limit is 1001, must be an integer from 0 to 1000");
-    assert_eq!(error(Options::new(), 1, Some(999)), "lease_ms is 999, must be an integer from 1000 to 3600000");
+    assert_eq!(error(Options::new(), 1, Some(999)), "lease_ms is 999, must be an integer from 1000 to 86400000");
     assert!(error(Options::new().lockout_ms(1), 1, None).starts_with("lockout_ms does not apply"));
     let function = Options::new().name("jobs").store(Arc::new(Increment::blocking(|_| Ok::<_, String>(1))));
     assert_eq!(error(function, 1, None), ratelimit_core::concurrency::UNSUPPORTED_STORE);

@@ -1,0 +1,121 @@
+//! The interface to the store: how a lease gets its grant, and what identifies that grant later.
+
+use super::Places;
+use crate::decision::Decision;
+use crate::driver::{LeaseAction, LeaseId, Operation, Profile, Query, Transport};
+use crate::key::KeyRef;
+use core::sync::atomic::{AtomicUsize, Ordering};
+use sha2::{Digest, Sha256};
+
+/// How a store counts leases. It is chosen when the limit is created.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Grants {
+    /// The ledger knows every lease, so nothing is renewed.
+    None,
+    WithIds,
+    /// A grant is known only by its time. So its release must never be repeated, and it counts twice during a renewal.
+    Anonymous,
+}
+
+impl Grants {
+    pub(super) fn of(profile: Profile) -> Grants {
+        // An edge worker can abandon a request without running any cleanup, so there a lease in memory has to expire.
+        if cfg!(feature = "std") && profile.transport == Transport::Memory {
+            Grants::None
+        } else if profile.has_lease_ids {
+            Grants::WithIds
+        } else {
+            Grants::Anonymous
+        }
+    }
+}
+
+/// An allowed decision of the store that has not become a lease yet.
+#[derive(Clone, Copy)]
+pub(super) struct Grant {
+    pub(super) decision: Decision,
+    pub(super) receipt: Receipt,
+    pub(super) sent_ms: u64,
+}
+
+/// What the store may have of one lease or attempt.
+#[derive(Clone, Copy)]
+pub(super) enum Receipt {
+    WithId {
+        id: LeaseId,
+        was_granted: bool,
+        unanswered_puts: u32,
+    },
+    /// The current grant. The driver rolls back one that arrives late.
+    Anonymous(Option<Decision>),
+}
+
+impl Receipt {
+    /// Returns the request that takes or renews the grant. It counts as unanswered until it is recorded otherwise.
+    pub(super) fn begin_put<'a>(&mut self, key: KeyRef<'a>) -> Query<KeyRef<'a>> {
+        match self {
+            Receipt::WithId { id, unanswered_puts, .. } => {
+                *unanswered_puts += 1;
+                Query::Lease { key, id: *id, action: LeaseAction::Put }
+            }
+            Receipt::Anonymous(_) => Query::Apply(Operation::Decide { key, cost: 1, take: true }),
+        }
+    }
+
+    /// Records that a put has been answered, or was never sent. Returns the grant that the new one replaces.
+    pub(super) fn end_put(&mut self, grant: Option<Decision>) -> Option<Receipt> {
+        match self {
+            Receipt::WithId { was_granted, unanswered_puts, .. } => {
+                *was_granted |= grant.is_some();
+                *unanswered_puts -= 1;
+                None
+            }
+            Receipt::Anonymous(current) => current.replace(grant?).map(|old| Receipt::Anonymous(Some(old))),
+        }
+    }
+
+    pub(super) fn can_repeat_release(self) -> bool {
+        matches!(self, Receipt::WithId { .. })
+    }
+}
+
+impl Places {
+    /// Returns the receipt of a lease that the store has not heard of.
+    pub(super) fn new_receipt(&self) -> Receipt {
+        match self.grants {
+            Grants::WithIds => Receipt::WithId { id: self.random_id(), was_granted: false, unanswered_puts: 0 },
+            Grants::None | Grants::Anonymous => Receipt::Anonymous(None),
+        }
+    }
+
+    /// Returns the request that frees what the store may have, or `None` if it has nothing.
+    pub(super) fn release_query<'a>(&self, key: KeyRef<'a>, receipt: Receipt) -> Option<Query<KeyRef<'a>>> {
+        match receipt {
+            Receipt::WithId { id, unanswered_puts: 1.., .. } => {
+                Some(Query::Lease { key, id, action: LeaseAction::Bury })
+            }
+            Receipt::WithId { id, was_granted: true, .. } => Some(Query::Lease { key, id, action: LeaseAction::Drop }),
+            Receipt::Anonymous(Some(grant)) => Some(Query::Apply(self.wide.rollback_of(key, grant))),
+            Receipt::WithId { .. } | Receipt::Anonymous(None) => None,
+        }
+    }
+
+    /// The children of a fork inherit the secret and the counter. They differ in their process ID, or else in the time.
+    fn random_id(&self) -> LeaseId {
+        static COUNTER: AtomicUsize = AtomicUsize::new(0);
+        let count = COUNTER.fetch_add(1, Ordering::Relaxed) as u64;
+        let [first, second] = self.ledger.secret();
+        let words = [first, second, count, self.process.into(), self.steady_ms()];
+        hashed_id(&[words.map(u64::to_le_bytes).as_flattened()])
+    }
+}
+
+/// Returns the start of the SHA-256 of the concatenated parts.
+pub(super) fn hashed_id(parts: &[&[u8]]) -> LeaseId {
+    let mut hash = Sha256::new();
+    for part in parts {
+        hash.update(part);
+    }
+    let digest = hash.finalize();
+    LeaseId(core::array::from_fn(|index| digest[index]))
+}

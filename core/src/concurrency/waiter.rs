@@ -1,0 +1,180 @@
+//! A waiting call's position in its line. Dropping it leaves the line.
+
+use super::Places;
+use super::attempt::Outcome;
+use super::grants::Grant;
+use super::lease::Lease;
+use super::line::Line;
+use crate::driver::Failure;
+use crate::key::{AsKey, KeyRef, OwnedKey};
+use crate::queue::error::WaitError;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::mem;
+use core::task::Waker;
+
+pub(super) struct Waiter {
+    pub(super) places: Arc<Places>,
+    key: OwnedKey,
+    pub(super) arrival: u64,
+    membership: Membership,
+    /// The free places that the store last reported to this call, or to the waiters before it.
+    room: u32,
+    was_denied: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Membership {
+    Outside,
+    /// It is in line, but cannot be woken yet.
+    Joined,
+    Registered,
+}
+
+impl Waiter {
+    pub(super) fn new(places: &Arc<Places>, key: KeyRef<'_>) -> Waiter {
+        Waiter {
+            places: Arc::clone(places),
+            key: OwnedKey::new(key),
+            arrival: places.ledger.next_arrival(),
+            membership: Membership::Outside,
+            room: 0,
+            was_denied: false,
+        }
+    }
+
+    pub(super) fn key(&self) -> KeyRef<'_> {
+        self.key.as_key()
+    }
+
+    /// Joins the line, unless it is in it already.
+    pub(super) fn join(&mut self) -> Result<(), WaitError> {
+        let max_waiters = self.places.wide.settings().max_waiters;
+        if self.join_below(max_waiters as usize) { Ok(()) } else { Err(WaitError::TooManyWaiters { max_waiters }) }
+    }
+
+    fn join_below(&mut self, max_waiters: usize) -> bool {
+        if self.membership == Membership::Outside {
+            let join = |line: &mut Line, waiters| (waiters < max_waiters).then(|| line.join(self.arrival));
+            if self.places.ledger.with_line(self.key(), self.places.limit, join).is_none() {
+                return false;
+            }
+            self.membership = Membership::Joined;
+        }
+        true
+    }
+
+    /// Has the line wake this call, if it is in line.
+    pub(super) fn register(&mut self, waker: &Waker) {
+        if self.membership != Membership::Outside {
+            let mut waker = waker.clone();
+            self.room = self.room.max(self.with_line(|line, arrival| line.register(arrival, &mut waker)));
+            self.membership = Membership::Registered;
+        }
+    }
+
+    pub(super) fn is_registered(&self) -> bool {
+        self.membership == Membership::Registered
+    }
+
+    pub(super) fn is_first(&self) -> bool {
+        self.places.ledger.position(self.key(), self.places.limit, self.arrival).is_first
+    }
+
+    /// Returns whether it is this call's turn to ask the store.
+    pub(super) fn may_try(&self) -> bool {
+        let position = self.places.ledger.position(self.key(), self.places.limit, self.arrival);
+        position.is_next && !position.has_grant
+    }
+
+    /// Returns, once, from which steady time a place that this process has released may be taken again.
+    pub(super) fn take_own_release(&self) -> Option<u64> {
+        self.with_line(|line, _| line.free_at_ms.take())
+    }
+
+    /// Lets the next waiter try during this one's attempt, if the store has room for both. Otherwise a line would get one
+    /// place per round trip, and never drain while calls arrive faster than that.
+    pub(super) fn let_next_try(&mut self) {
+        if let room @ 2.. = mem::take(&mut self.room) {
+            self.advance_line(|line, arrival| line.cover(arrival, room - 1));
+        }
+    }
+
+    /// Records what an attempt has shown about the store, for this call and those behind it.
+    pub(super) fn observe(&mut self, outcome: &Outcome) {
+        self.room = if let Outcome::Granted(grant) = outcome { grant.decision.remaining } else { 0 };
+        self.was_denied |= matches!(outcome, Outcome::Denied(_));
+        let (ledger, now_ms) = (&self.places.ledger, self.places.steady_ms());
+        let outage_began_ms = ledger.outage.began_ms().unwrap_or(now_ms);
+        self.with_line(|line, _| match outcome {
+            Outcome::NoStore | Outcome::Failed(Failure::Busy(_)) => {}
+            Outcome::Failed(_) => line.outage_began_ms = line.outage_began_ms.or(Some(outage_began_ms)),
+            Outcome::Granted(_) => line.outage_began_ms = None,
+            Outcome::Denied(_) => line.deny_all(),
+        });
+    }
+
+    /// Returns whether the store has denied this call, or another one while this one was in line.
+    pub(super) fn was_denied(&self) -> bool {
+        self.was_denied || self.with_line(|line, arrival| line.was_denied(arrival))
+    }
+
+    /// Returns for how long the store has failed. The line knows best, because other keys may be on servers that work.
+    pub(super) fn outage_ms(&self) -> u64 {
+        let began_ms = self.with_line(|line, _| line.outage_began_ms).or(self.places.ledger.outage.began_ms());
+        began_ms.map_or(0, |began_ms| self.places.steady_ms().saturating_sub(began_ms))
+    }
+
+    /// Stops the waiters behind this one from trying.
+    pub(super) fn found_no_room(&mut self) {
+        self.room = 0;
+        self.with_line(Line::uncover);
+    }
+
+    /// Leaves a grant that has arrived out of turn to the first waiter.
+    pub(super) fn leave_to_line(&mut self, grant: Grant) {
+        // A call that has found a place is not rejected for the length of the line.
+        self.join_below(usize::MAX);
+        self.room = 0;
+        self.advance_line(|line, arrival| {
+            line.grants.push((arrival, grant));
+            line.cover(arrival, grant.decision.remaining);
+        });
+    }
+
+    /// Turns a grant of the line into a lease, if this call is the first.
+    pub(super) fn take_grant(&self) -> Option<Lease> {
+        while let Some(grant) = self.with_line(Line::take_grant) {
+            if self.places.has_expired(grant.sent_ms, self.places.now_ms()) {
+                self.places.discard(self.key(), grant.receipt);
+            } else if let Ok(lease) = self.places.admit(self.key(), grant) {
+                return Some(lease);
+            }
+        }
+        None
+    }
+
+    fn with_line<T>(&self, run: impl FnOnce(&mut Line, u64) -> T) -> T {
+        self.places.ledger.with_line(self.key(), self.places.limit, |line, _| run(line, self.arrival))
+    }
+
+    /// Changes the line, and wakes those at its front.
+    fn advance_line<T>(&self, run: impl FnOnce(&mut Line, u64) -> T) -> T {
+        let (result, front) = self.with_line(|line, arrival| (run(line, arrival), Vec::from_iter(line.front())));
+        front.into_iter().for_each(Waker::wake);
+        result
+    }
+}
+
+impl Drop for Waiter {
+    fn drop(&mut self) {
+        if self.places.is_inherited() {
+            mem::forget(Arc::clone(&self.places));
+        } else if self.membership != Membership::Outside {
+            let (unused, _waker) = self.advance_line(|line, arrival| line.leave(arrival, self.room));
+            if let Some(grant) = unused {
+                self.places.discard(self.key(), grant.receipt);
+            }
+        }
+    }
+}
