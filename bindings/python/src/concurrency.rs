@@ -2,6 +2,7 @@
 
 use crate::call::PendingCall;
 use crate::decision::Decision;
+use crate::failure::wrong_type;
 use crate::fork::ForkWarner;
 use crate::handle::{Handle, ResultOrPending};
 use crate::opening::{Opened, Opening};
@@ -9,12 +10,14 @@ use crate::outbox::Outbox;
 use crate::{key, number, options, testing};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
-use pyo3::types::PyDict;
+use pyo3::types::{PyDict, PyString};
 use ratelimit_any::Concurrency;
 use ratelimit_core::concurrency::{self, LEASE_MS, LIMIT};
 use ratelimit_core::driver::Call;
+use std::borrow::Cow;
 use std::convert::identity;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// A concurrency limit. Its methods return the result if it is available immediately, otherwise a `_Call`.
 #[pyclass(frozen, name = "_Places", module = "ratelimit._ratelimit")]
@@ -65,28 +68,43 @@ impl Places {
     }
 
     fn acquire(&self, key: &Bound<'_, PyAny>, timeout: &Bound<'_, PyAny>) -> ResultOrPending {
-        let (py, timeout) = (key.py(), number::timeout(timeout)?);
+        self.begin_acquire(key, Mode::Wait(number::timeout(timeout)?))
+    }
+
+    fn acquire_for_request(&self, key: &Bound<'_, PyAny>) -> ResultOrPending {
+        self.begin_acquire(key, Mode::Request)
+    }
+
+    fn reserve(&self, key: &Bound<'_, PyAny>, id: &Bound<'_, PyAny>) -> ResultOrPending {
+        let (py, id) = (key.py(), read_id(id)?);
         key::with(key, |key| {
-            if self.is_disabled() {
-                return Lease::uncounted(self.limit()).into_py_any(py);
-            }
-            let stand_in = self.with_test_clock(py)?;
-            let jobs = stand_in.as_ref().unwrap_or(&self.jobs);
-            if self.has_client {
-                return PendingCall::begin(py, jobs.with(|places| places.acquire(key, timeout)), |acquired| {
-                    Lease::of(acquired.map(|lease| (*lease.decision(), Held::ThroughClient(lease))))
-                });
-            }
-            PendingCall::begin(py, jobs.start_acquire(key, timeout), |acquired| {
-                Lease::of(acquired.map(|lease| (*lease.decision(), Held::Renewed(lease))))
-            })
+            let call = match self.active(py)? {
+                Some(jobs) => jobs.with(|places| places.reserve(key, &id)),
+                None => Call::done(Ok(uncounted(self.limit()))),
+            };
+            PendingCall::begin(py, call, Decision)
+        })
+    }
+
+    fn release(&self, key: &Bound<'_, PyAny>, id: &Bound<'_, PyAny>) -> ResultOrPending {
+        let (py, id) = (key.py(), read_id(id)?);
+        key::with(key, |key| {
+            let call = match self.active(py)? {
+                Some(jobs) => jobs.with(|places| places.release_reservation(key, &id)),
+                None => Call::done(Ok(true)),
+            };
+            PendingCall::begin(py, call, identity)
         })
     }
 
     fn in_flight(&self, key: &Bound<'_, PyAny>) -> ResultOrPending {
-        key::with(key, |given| {
-            let call = if self.is_disabled() { Call::done(0) } else { self.jobs.with(|it| it.in_flight(given)) };
-            PendingCall::begin(key.py(), call.map(Ok), identity)
+        let py = key.py();
+        key::with(key, |key| {
+            let call = match self.active(py)? {
+                Some(jobs) => jobs.with(|places| places.in_flight(key)),
+                None => Call::done(0),
+            };
+            PendingCall::begin(py, call.map(Ok), identity)
         })
     }
 
@@ -100,19 +118,69 @@ impl Places {
 }
 
 impl Places {
-    fn is_disabled(&self) -> bool {
-        self.warner.is_diverted() && testing::is_disabled(&self.warner)
-    }
-
-    /// Returns a view with the clock of `use_clock` if that applies, after the fork warning if it is due.
-    fn with_test_clock(&self, py: Python<'_>) -> PyResult<Option<Concurrency>> {
+    /// Returns the limit that a call runs on, or `None` if it is disabled. Under `use_clock`, that is a view with its
+    /// clock. Logs the fork warning if it is due.
+    fn active(&self, py: Python<'_>) -> PyResult<Option<Cow<'_, Concurrency>>> {
         if !self.warner.is_diverted() {
+            return Ok(Some(Cow::Borrowed(&self.jobs)));
+        }
+        if testing::is_disabled(&self.warner) {
             return Ok(None);
         }
         self.warner.warn_if_forked(py);
-        let clock = testing::test_clock().filter(|_| !self.has_clock && !self.is_shared);
-        clock.map(|clock| self.jobs.with_clock(clock).map_err(|error| options::failed(py, &error))).transpose()
+        let jobs = match testing::test_clock().filter(|_| !self.has_clock && !self.is_shared) {
+            Some(clock) => Cow::Owned(self.jobs.with_clock(clock).map_err(|error| options::failed(py, &error))?),
+            None => Cow::Borrowed(&self.jobs),
+        };
+        Ok(Some(jobs))
     }
+
+    fn begin_acquire(&self, key: &Bound<'_, PyAny>, mode: Mode) -> ResultOrPending {
+        let py = key.py();
+        key::with(key, |key| {
+            let Some(jobs) = self.active(py)? else {
+                return Lease { decision: uncounted(self.limit()), held: Mutex::new(None) }.into_py_any(py);
+            };
+            if self.has_client {
+                let call = jobs.with(|places| match mode {
+                    Mode::Wait(timeout) => places.acquire(key, timeout),
+                    Mode::Request => places.acquire_for_request(key),
+                });
+                return PendingCall::begin(py, call, |acquired| {
+                    Lease::of(acquired.map(|lease| (*lease.decision(), Held::ThroughClient(lease))))
+                });
+            }
+            let call = match mode {
+                Mode::Wait(timeout) => jobs.start_acquire(key, timeout),
+                Mode::Request => jobs.start_acquire_for_request(key),
+            };
+            PendingCall::begin(py, call, |acquired| {
+                Lease::of(acquired.map(|lease| (*lease.decision(), Held::Renewed(lease))))
+            })
+        })
+    }
+}
+
+/// What an acquire does if no place is free.
+#[derive(Clone, Copy)]
+enum Mode {
+    /// It waits until this timeout.
+    Wait(Option<Duration>),
+    /// It may repeat the check once, for async middleware.
+    Request,
+}
+
+fn read_id<'a>(given: &'a Bound<'_, PyAny>) -> PyResult<Cow<'a, [u8]>> {
+    key::utf8(given.cast::<PyString>().map_err(|_| wrong_type("id", given, r#"a string. Write id="job-1""#))?)
+}
+
+/// Returns the decision of a disabled limit.
+fn uncounted(limit: u32) -> ratelimit_core::Decision {
+    let mut decision = ratelimit_core::Decision::default();
+    (decision.limit, decision.remaining, decision.cost) = (limit, limit, 1);
+    (decision.retry_after_ms, decision.at_ms) = (Some(0), ratelimit_any::wall_clock_ms());
+    decision.decided_by = ratelimit_core::DecidedBy::Nobody;
+    decision
 }
 
 enum Held {
@@ -157,14 +225,6 @@ impl Lease {
     fn of(acquired: Result<(ratelimit_core::Decision, Held), ratelimit_core::Decision>) -> Lease {
         let (decision, held) = acquired.map_or_else(|denial| (denial, None), |(grant, held)| (grant, Some(held)));
         Lease { decision, held: Mutex::new(held) }
-    }
-
-    fn uncounted(limit: u32) -> Lease {
-        let mut decision = ratelimit_core::Decision::default();
-        (decision.limit, decision.remaining, decision.cost) = (limit, limit, 1);
-        (decision.retry_after_ms, decision.at_ms) = (Some(0), ratelimit_any::wall_clock_ms());
-        decision.decided_by = ratelimit_core::DecidedBy::Nobody;
-        Lease { decision, held: Mutex::new(None) }
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Held>> {

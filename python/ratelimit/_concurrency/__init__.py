@@ -8,7 +8,14 @@ from .._cluster import Cluster
 from .._decorate import OfArguments
 from .._handle import Handle, Key, Stats
 from .._limiter import Clock
-from .._ratelimit import _DEFAULT_LEASE_MS, DEFAULT_DEADLINE_MS, DEFAULT_MAX_IDENTITIES, DEFAULT_MAX_WAITERS, _Places
+from .._ratelimit import (
+    _DEFAULT_LEASE_MS,
+    DEFAULT_DEADLINE_MS,
+    DEFAULT_MAX_IDENTITIES,
+    DEFAULT_MAX_WAITERS,
+    Decision,
+    _Places,
+)
 from .._shared import SharedLimiter, require_memory, user_store
 from .._through import RedisThrough
 from .._waiting.sleep import finish, finish_in_loop
@@ -29,14 +36,15 @@ class Concurrency:
         limit: The number of places per key, 0 to 1,000. Changing it keeps the leases.
         name: The name of the limit in the store and in response headers. `store` requires one.
         store: A URL, a `Cluster` or the result of `redis_through`, as for `shared`. By default places are in process.
-        lease_ms: How long a crashed process keeps its places, 1,000 to 86,400,000 milliseconds. It is part of the
-            storage key. Defaults to 15,000.
+        lease_ms: How long a reservation lasts, and a crashed process keeps its places: 1,000 to 86,400,000
+            milliseconds. It is part of the storage key. Defaults to 15,000.
         on_store_error: What happens during a store failure: `"local"` (each process enforces the limit, the default),
             `"allow"` (fail open) or `"deny"` (fail closed).
         deadline_ms: How long a call waits for the store, in milliseconds. Defaults to 1,000.
         max_identities: The maximum number of keys in memory or in a file store. Defaults to 100,000.
         max_waiters: The maximum number of calls that wait for a place in this process. Defaults to 10,000.
-        clock: For tests in memory, the clock of timeouts: a `ManualClock`, or a function that returns milliseconds.
+        clock: For tests in memory, the clock of timeouts and reservations: a `ManualClock`, or a function that returns
+            milliseconds.
 
     Raises:
         ValueError: A number, the name or the URL is invalid, or the store is a function.
@@ -110,6 +118,65 @@ class Concurrency:
         """
         return Hold(self, key, timeout)
 
+    def reserve(self, key: Key, *, id: str) -> Decision:
+        """Takes a place under an ID, so that any process can `release` it. The decision is truthy if that succeeds.
+
+        It never waits for a place. The place expires after `lease_ms`, unless you renew it by calling this again with
+        the same key and ID.
+
+        During a store failure the decision is a degraded denial, unless `on_store_error` is `"allow"`. The store may
+        have taken the place nevertheless, so retry with the same ID or release it.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+            id: Any string that identifies the job among those of its key.
+
+        Raises:
+            ValueError: The store is not Redis, PostgreSQL or memory.
+
+        Examples:
+            >>> jobs = Concurrency(1, lease_ms=600_000)
+            >>> jobs.reserve("team", id="run-1").allowed, jobs.reserve("team", id="run-2").allowed
+            (True, False)
+            >>> jobs.release("team", id="run-1")
+            True
+        """
+        return finish(self._places.reserve(key, id), self._wide)
+
+    async def areserve(self, key: Key, *, id: str) -> Decision:
+        """Takes or renews a place under an ID, like `reserve`, without blocking the event loop.
+
+        A cancelled call may still have taken the place.
+
+        Args:
+            key: Who or what is limited: a str, int, bytes, UUID, or a tuple of these.
+            id: Any string that identifies the job among those of its key.
+        """
+        return await finish_in_loop(self._places.reserve(key, id), self._wide)
+
+    def release(self, key: Key, *, id: str) -> bool:
+        """Frees the place that any process has taken with `reserve`. Returns whether the store has confirmed that.
+
+        An unknown ID is no error. After a result of False, call it again or let the place expire.
+
+        Args:
+            key: The key that was given to `reserve`.
+            id: The ID that was given to `reserve`.
+
+        Raises:
+            ValueError: The store is not Redis, PostgreSQL or memory.
+        """
+        return finish(self._places.release(key, id), self._wide)
+
+    async def arelease(self, key: Key, *, id: str) -> bool:
+        """Frees a reserved place, like `release`, without blocking the event loop.
+
+        Args:
+            key: The key that was given to `reserve`.
+            id: The ID that was given to `reserve`.
+        """
+        return await finish_in_loop(self._places.release(key, id), self._wide)
+
     def with_limit(self, limit: int, /) -> "Concurrency":
         """Returns a view that applies another limit to the same leases. Views are cached, so call it per request.
 
@@ -180,6 +247,9 @@ class Concurrency:
 
     async def _aacquire(self, key: Key, timeout: float | None) -> Lease:
         return self._lease(self, await finish_in_loop(self._places.acquire(key, timeout), self._wide))
+
+    async def _aacquire_for_request(self, key: Key) -> Lease:
+        return self._lease(self, await finish_in_loop(self._places.acquire_for_request(key), self._wide))
 
     def _size(self) -> None:
         """For `ratelimit.metrics`, as is `_cluster_status`."""

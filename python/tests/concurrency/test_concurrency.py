@@ -9,12 +9,12 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any
-from uuid import uuid4
 
 import anyio
 import pytest
 from conftest import Redis, eventually, free_port
 from interpreter import said
+from lease_stores import POSTGRES, create, store_of
 from prometheus_client import CollectorRegistry
 from redis import Redis as Client
 from redis.asyncio import Redis as AsyncClient
@@ -23,22 +23,12 @@ from ratelimit import Concurrency, ManualClock, RateLimited, redis_through
 from ratelimit.metrics.prometheus import register
 from ratelimit.testing import clear_limits, limits_off, use_clock
 
-STORES = ["none", "memory", "file", "redis", "client", "cluster", pytest.param("postgres", marks=pytest.mark.postgres)]
 needs_linux = pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: needs Linux")
 
 
-def create(limit: int, store: Any, **options: Any) -> Concurrency:
-    return Concurrency(limit, name=uuid4().hex, store=store, deadline_ms=30_000, **options)
-
-
-@pytest.fixture(params=STORES)
-def store(request: pytest.FixtureRequest, tmp_path: Path) -> Any:
-    if request.param in ("redis", "postgres"):
-        return request.getfixturevalue(request.param).url
-    if request.param == "client":
-        return redis_through(request.getfixturevalue("client").execute_command)
-    urls = {"memory": "memory://", "file": tmp_path.as_uri(), "cluster": f"cluster://127.0.0.1:{free_port()}"}
-    return urls.get(request.param)
+@pytest.fixture(params=["none", "memory", "file", "redis", "client", "cluster", POSTGRES])
+def store(request: pytest.FixtureRequest) -> Any:
+    return store_of(request)
 
 
 def test_places_are_held_denied_and_released(store: Any) -> None:
@@ -69,7 +59,7 @@ def test_places_are_held_denied_and_released(store: Any) -> None:
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
-@pytest.mark.parametrize("store", ["none", "redis", "client"], indirect=True)
+@pytest.mark.parametrize("store", ["none", "redis", "client", POSTGRES], indirect=True)
 def test_cancelled_holders_and_waiters_leave_no_place_taken(store: Any, backend: str) -> None:
     jobs = create(2, store, lease_ms=3_600_000)
 
@@ -161,6 +151,30 @@ def test_leases_are_renewed_and_forgotten_ones_released(redis: Redis, client: Cl
             assert decision.decided_by == "store"
 
     asyncio.run(main())
+
+
+@pytest.mark.parametrize("store", ["redis", "client", POSTGRES], indirect=True)
+def test_a_lease_counts_once_during_its_renewal(store: Any) -> None:
+    jobs = create(100, store, lease_ms=1000)
+    with ExitStack() as held:
+        for _ in range(99):
+            held.enter_context(jobs.hold("ada"))
+        ends_s = time.monotonic() + 1.5
+        while time.monotonic() < ends_s:
+            assert jobs.reserve("ada", id="last")
+            assert jobs.release("ada", id="last")
+
+
+def test_a_command_that_the_client_resends_counts_once(client: Client) -> None:
+    def send_twice(*args: str) -> Any:
+        client.execute_command(*args)  # type: ignore[no-untyped-call]
+        return client.execute_command(*args)  # type: ignore[no-untyped-call]
+
+    jobs = create(3, redis_through(send_twice), lease_ms=3_600_000)
+    with jobs.hold("ada"), jobs.hold("ada"):
+        with jobs.hold("ada"):
+            assert jobs.in_flight("ada") == 3
+        assert jobs.in_flight("ada") == 2
 
 
 def test_a_sync_client_renews_in_parallel_and_leaves_room_for_calls(client: Client) -> None:

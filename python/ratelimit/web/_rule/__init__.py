@@ -179,7 +179,7 @@ class Rule:
         """Takes a place until the end of the response, without waiting for one."""
         if self.per_route and "per_route" in self.of_group:
             report_once(PLACES_PER_ROUTE.format(self.name_of(jobs)))
-        lease = await jobs._aacquire(key, 0) if request.can_wait else jobs._acquire(key, 0)
+        lease = await jobs._aacquire_for_request(key) if request.can_wait else jobs._acquire(key, 0)
         charge, decision = Charge(), lease.decision
         charge.rule, charge.owners, charge.limiter, charge.key = self, (), jobs._wide, key
         charge.decision, charge.lease = decision, lease
