@@ -65,12 +65,22 @@ def stay_in_one_minute(seconds: float) -> None:
         time.sleep(0.05)
 
 
-@pytest.fixture(scope="session")
-def redis() -> Iterator[Redis]:
+def run_redis() -> Iterator[Redis]:
     if not shutil.which("redis-server"):
         pytest.skip("NOT RUN: tests that need redis-server")
     with redis_server.running() as server:
         yield server
+
+
+@pytest.fixture(scope="session")
+def redis() -> Iterator[Redis]:
+    yield from run_redis()
+
+
+@pytest.fixture
+def own_redis() -> Iterator[Redis]:
+    """A server for one test, which may stop it."""
+    yield from run_redis()
 
 
 @pytest.fixture
