@@ -88,13 +88,84 @@ class ByUrl(Beside):
         self.assertEqual(older("api.check('ada').remaining, api.peek('ada').at_ms // 60_000"), [48, NOW // 60])
 
 
-class InRedis(ByUrl, Processes):
+class WithLeaseIds(ByUrl):
+    """Here the newer release gives each lease an ID, and those of the older one are anonymous."""
+
+    def join_jobs(self, limit, lease_ms=3_600_000):
+        """Returns an older and a newer process. Each has the limit as `jobs`, and its log of grants as `log`."""
+        workers = self.join(OLDER, NEWER)
+        options = "name='jobs', store=store, deadline_ms=60_000"
+        for worker in workers:
+            worker(f"(jobs := ratelimit.Concurrency({limit}, lease_ms={lease_ms}, {options})).ready(60)")
+            worker(f"(log := ratelimit.shared('sliding 99991/{lease_ms}ms', {options}))")
+        return workers
+
+    def step(self, seconds):
+        self.time.set(self.time.now_s + seconds)
+
+    def test_both_releases_share_the_places_of_a_concurrency_limit(self):
+        older, newer = self.join_jobs(3)
+        # The clock stands still, so all grants have the same time.
+        for first, second in [(older, newer), (newer, older)]:
+            acquired = [worker("acquire(jobs, 'ada')") for worker in [first, second, first, second, first]]
+            self.assertEqual(acquired, [True, True, True, False, False])
+            for worker, other, held in [(first, second, 2), (second, first, 1), (first, second, 0)]:
+                worker("release()")
+                self.assertEqual(other("jobs.in_flight('ada')"), held)
+        self.assertEqual((older.warnings, newer.warnings), ([], []))
+
+    def test_each_release_counts_a_lease_that_the_other_renews(self):
+        older, newer = self.join_jobs(1, lease_ms=3_000)
+        for holder, other in [(older, newer), (newer, older)]:
+            self.assertTrue(holder("acquire(jobs, 'ada')"))
+            for _ in range(3):
+                self.step(2)
+                self.assertFalse(other("acquire(jobs, 'ada')"))
+                self.wait_for_usage(other, used=1, reset_after_ms=3_000)
+            holder("release()")
+            self.wait_for_usage(other, used=0, reset_after_ms=0)
+
+    def wait_for_usage(self, worker, used, reset_after_ms):
+        until(lambda: worker("[(it.used, it.reset_after_ms) for it in log.usage('ada')]") == [[used, reset_after_ms]])
+
+    def test_the_older_release_counts_reservations(self):
+        older, newer = self.join_jobs(2, lease_ms=600_000)
+        self.assertEqual(newer("[jobs.reserve('ada', id=name).allowed for name in 'aabc']"), [True, True, True, False])
+        self.assertEqual(older("acquire(jobs, 'ada'), jobs.in_flight('ada')"), [False, 2])
+        self.step(400)
+        self.assertEqual(newer("jobs.reserve('ada', id='a').allowed"), True)
+        self.step(400)
+        self.assertEqual(older("jobs.in_flight('ada'), acquire(jobs, 'ada')"), [1, True])
+        self.assertEqual(newer("jobs.reserve('ada', id='b').allowed"), False)
+        self.assertEqual(newer("[jobs.release('ada', id=name) for name in 'aab']"), [True] * 3)
+        self.assertEqual(older("jobs.in_flight('ada')"), 1)
+
+    def test_ids_that_outlast_a_reset_by_the_older_release_hold_and_free_nothing(self):
+        older, newer = self.join_jobs(2)
+        for reset in ["log.reset('ada')", "jobs.clear()"]:
+            with self.subTest(reset=reset):
+                self.assertEqual(newer("acquire(jobs, 'ada'), jobs.reserve('ada', id='a').allowed"), [True, True])
+                older(reset)
+                self.step(1)
+                self.assertEqual(older("acquire(jobs, 'ada'), acquire(jobs, 'ada')"), [True, True])
+                self.assertEqual(newer("jobs.reserve('ada', id='a').allowed"), False)
+                newer("release(), jobs.release('ada', id='a')")
+                self.assertEqual(older("jobs.in_flight('ada'), release(), release()")[0], 2)
+
+    def test_the_older_release_lists_a_key_with_ids_once(self):
+        _, newer = self.join_jobs(2)
+        newer("acquire(jobs, 'ada'), jobs.reserve('ada', id='a')")
+        listed = self.cli(OLDER, "key", "list", "--store", self.url, "--name", "jobs", "--limit", "sliding 99991/1h")
+        self.assertEqual(listed["in_use"], 1)
+
+
+class InRedis(WithLeaseIds, Processes):
     def setUp(self):
         super().setUp()
         _, self.url = self.redis(self.time)
 
 
-class InPostgres(ByUrl, Processes):
+class InPostgres(WithLeaseIds, Processes):
     def setUp(self):
         super().setUp()
         self.url = self.postgres(self.time)

@@ -21,7 +21,25 @@ def plain(value):
     return value if isinstance(value, int | str | None) else repr(value)
 
 
-names = {"ratelimit": ratelimit}
+holds = []
+
+
+def acquire(jobs, key):
+    """Takes a place of a concurrency limit, and returns whether one was free."""
+    hold = jobs.hold(key)
+    try:
+        hold.__enter__()
+    except ratelimit.RateLimited:
+        return False
+    holds.append(hold)
+    return True
+
+
+def release():
+    holds.pop().__exit__()
+
+
+names = {"ratelimit": ratelimit, "acquire": acquire, "release": release}
 for line in sys.stdin:
     value = plain(eval(line, names))
     print(json.dumps([value, warnings]), flush=True)
