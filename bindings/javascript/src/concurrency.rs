@@ -7,9 +7,10 @@ use crate::calls::{Work, write_reply, write_step};
 use crate::engine::{Engine, State};
 use crate::failure::{Failure, Result};
 use crate::number::{index, saturated, time, timeout};
+use crate::pack::unpack;
 use crate::slots::{
-    ACQUIRE, CLEAR, CLOSE, COST, COUNTED, FREE, IN_FLIGHT, LEASE, LIMITER, NOW, OPERATION, PLACES, RELEASE, RENEW,
-    RENEW_ALONE, Slots, TIMEOUT,
+    ACQUIRE, ACQUIRE_FOR_REQUEST, CLEAR, CLOSE, COST, COUNTED, FREE, IN_FLIGHT, LEASE, LIMITER, NOW, OPERATION, PLACES,
+    RELEASE, RELEASE_RESERVATION, RENEW, RENEW_ALONE, RESERVE, Slots, TIMEOUT,
 };
 use crate::{clock, decision, hot, policy};
 use alloc::boxed::Box;
@@ -69,16 +70,37 @@ impl Engine {
 pub fn concurrency(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> {
     let erased = Rc::clone(state.concurrency.get_or_insert_with(|| Rc::new(Objects::default())));
     let (objects, at_ms) = (erased.downcast::<Objects>().map_err(|_| Failure::disposed())?, time(slots[NOW])?);
-    hot::with_key(bytes, slots, &mut |key, slots| clock::at(at_ms, || start(state, &objects, key, slots)))
+    let (key, id) = split_key_and_id(bytes, slots)?;
+    hot::with_key(key, slots, &mut |key, slots| clock::at(at_ms, || start(state, &objects, key, id, slots)))
 }
 
-fn start(state: &mut State, objects: &Rc<Objects>, key: KeyRef<'_>, slots: &mut Slots) -> Result<f64> {
+/// For a reservation, the bytes are a packed list of its key and its ID. Other operations have only a key.
+fn split_key_and_id<'a>(bytes: &'a [u8], slots: &Slots) -> Result<(&'a [u8], &'a [u8])> {
+    if !matches!(index(slots[OPERATION]), RESERVE | RELEASE_RESERVATION) {
+        return Ok((bytes, &[]));
+    }
+    match unpack(bytes)?[..] {
+        [key, id] => Ok((key, id)),
+        _ => Err(Failure::bug("a reservation has no ID")),
+    }
+}
+
+fn start(state: &mut State, objects: &Rc<Objects>, key: KeyRef<'_>, id: &[u8], slots: &mut Slots) -> Result<f64> {
     let places = || objects.places(state.limiters.get(index(slots[LIMITER]))?, slots);
     let (leases, lease) = (&objects.leases, saturated(slots[LEASE]));
     let call = match index(slots[OPERATION]) {
-        ACQUIRE => {
-            let (call, objects) = (places()?.acquire(key, timeout(slots[TIMEOUT])), Rc::clone(objects));
+        operation @ (ACQUIRE | ACQUIRE_FOR_REQUEST) => {
+            let call = match operation {
+                ACQUIRE => places()?.acquire(key, timeout(slots[TIMEOUT])),
+                _ => places()?.acquire_for_request(key),
+            };
+            let objects = Rc::clone(objects);
             return drive(state, call, slots, move |acquired, slots| objects.keep(lease, acquired, slots));
+        }
+        RESERVE => Some(places()?.reserve(key, id).map(|decision| decision.map(Reply::Decision))),
+        RELEASE_RESERVATION => {
+            let call = places()?.release_reservation(key, id);
+            Some(call.map(|result| result.map(|is_confirmed| Reply::Count(is_confirmed.into()))))
         }
         IN_FLIGHT => Some(places()?.in_flight(key).map(|count| Ok(Reply::Count(count.into())))),
         CLEAR => Some(places()?.clear()),

@@ -83,4 +83,10 @@ constants! {
     pub(crate) const RENEW_ALONE: u32 = 6;
     /// Operation: release a lease.
     pub(crate) const RELEASE: u32 = 7;
+    /// Operation: take a place for a request in middleware.
+    pub(crate) const ACQUIRE_FOR_REQUEST: u32 = 8;
+    /// Operation: take or renew a place under an ID.
+    pub(crate) const RESERVE: u32 = 9;
+    /// Operation: free the place of an ID.
+    pub(crate) const RELEASE_RESERVATION: u32 = 10;
 }

@@ -3,7 +3,7 @@
 import { CLEAR, COST, FREE, IS_LIST, LEASE, LIMITER, NOW, OPERATION, PLACES, TIMEOUT } from "../engine/ffi.js";
 import type { KeyLike } from "../engine/key.js";
 import type { Weak } from "../engine/weak.js";
-import { attached, callAsync, finalizer, hot, result, weak } from "../internal.js";
+import { attached, callAsync, finalizer, hot, pack, result, weak } from "../internal.js";
 import type { Counts } from "../limiter/counts.js";
 import type { SharedLimiter } from "../stores/shared.js";
 
@@ -47,6 +47,18 @@ export class Places {
 
   /** Starts an operation, and leaves its outcome in the slots. */
   start(operation: number, key: KeyLike, limit = 0, lease = 0, timeoutMs = 0): void {
+    hot.concurrency(this.#begin(operation, key, limit, lease, timeoutMs));
+  }
+
+  /** Does the same for an operation on a reservation. */
+  startWithId(operation: number, key: KeyLike, limit: number, id: string): void {
+    const bytes = this.#begin(operation, key, limit, 0, 0);
+    // The bytes of a composite key are in the buffer that `pack` overwrites.
+    hot.concurrency(pack([typeof bytes === "string" ? bytes : new Uint8Array(bytes), id]));
+  }
+
+  /** Writes the arguments of an operation to the slots, and returns its key. */
+  #begin(operation: number, key: KeyLike, limit: number, lease: number, timeoutMs: number): string | Uint8Array {
     const { counts } = this;
     const bytes = counts.begin(key, counts.now(), limit);
     const { slots } = hot;
@@ -54,7 +66,7 @@ export class Places {
     slots[PLACES] = counts.active === counts.number ? this.#id : 0;
     slots[LEASE] = lease;
     slots[TIMEOUT] = timeoutMs;
-    hot.concurrency(bytes);
+    return bytes;
   }
 
   /** Starts an operation on the whole limit, never on a stand-in of the test helpers. */

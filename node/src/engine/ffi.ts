@@ -64,3 +64,9 @@ export const RENEW = 5;
 export const RENEW_ALONE = 6;
 /** Operation: release a lease. */
 export const RELEASE = 7;
+/** Operation: take a place for a request in middleware. */
+export const ACQUIRE_FOR_REQUEST = 8;
+/** Operation: take or renew a place under an ID. */
+export const RESERVE = 9;
+/** Operation: free the place of an ID. */
+export const RELEASE_RESERVATION = 10;
