@@ -34,7 +34,7 @@ export function backgroundTimer(action: () => void, waitMs: number): () => void 
   return () => real.clear(timer);
 }
 
-/** The call that renews all leases of a limit. */
+/** The call that renews all leases of a limit. With the user's own client it also resends their releases. */
 class Renewal extends PendingCall {
   #clearTimer = ignore;
 
@@ -80,7 +80,7 @@ export function releaseAbandoned(): void {
   }
 }
 
-/** Renews a lease on its request's timer, until its release. */
+/** Renews a lease on its request's timer, and resends its release until the store has confirmed it. */
 function renewInRequest(counts: Counts, id: number, lease: Weak<Lease>): Promise<void> {
   const [entry, { windowMs }] = [{ counts, expiresMs: 0 }, counts.policies[0] as SlidingWindow];
   const target: CallTarget = {
@@ -105,6 +105,8 @@ export class HeldLease implements Lease {
   readonly #counts: Counts;
   readonly #id: number;
   #isWatched = false;
+  /** In a worker, the renewal of a user's lease. It extends the request only from the release on, which may never come. */
+  #renewal: Promise<void> | undefined;
   #released: Promise<void> | undefined;
 
   constructor(
@@ -119,6 +121,7 @@ export class HeldLease implements Lease {
       const renewal = renewInRequest(counts, id, weak(this));
       // If the client disconnects, the worker would otherwise end the request before the release.
       if (holder !== "user") waitUntil(renewal);
+      else this.#renewal = renewal;
       return;
     }
     this.#isWatched = holder !== "job";
@@ -131,6 +134,7 @@ export class HeldLease implements Lease {
 
   release(): Promise<void> {
     if (this.#isWatched) forgotten?.unregister(this);
+    if (this.#renewal !== undefined) waitUntil(this.#renewal);
     this.#released ??= release(this.#counts, this.#id);
     return this.#released;
   }
