@@ -33,6 +33,15 @@ fn leases_are_acquired_and_released() {
 }
 
 #[test]
+fn places_are_reserved_and_released_by_id() {
+    let jobs = Options::new().open_concurrency(1, Some(86_400_000)).unwrap();
+    let reserved: Pending<Result<Decision, CallError>> = jobs.reserve("ada", "run-1");
+    assert!(reserved.wait().unwrap().is_allowed());
+    let released: Pending<Result<bool, CallError>> = jobs.release("ada", "run-1");
+    assert_eq!(released.wait(), Ok(true));
+}
+
+#[test]
 fn a_concurrency_limit_is_a_layer() {
     let _: fn(u32, &TermsOptions) -> Result<Terms, Error> = Terms::concurrency;
     let _: fn(Concurrency, &TermsOptions) -> Result<ConcurrencyLimited, Error> = ConcurrencyLimited::new;

@@ -6,13 +6,12 @@ use ratelimit_any::{
     AcquireError, CallError, Concurrency, DecidedBy, Decision, Increment, OnStoreError, Options, WaitError,
 };
 use ratelimit_core::ManualClock;
-use ratelimit_testkit::{free_port, redis::Server};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
-fn open(options: &Options, limit: u64) -> Concurrency {
+pub(crate) fn open(options: &Options, limit: u64) -> Concurrency {
     let jobs = options.open_concurrency(limit, Some(3_600_000)).unwrap();
     jobs.ready(MINUTE).wait().unwrap();
     jobs
@@ -130,25 +129,6 @@ fn live_leases_decide_during_an_outage(kind: Kind) {
     assert_eq!(denial(&denies).decided_by, DecidedBy::Nobody);
     assert!(jobs.try_acquire("ada").wait().unwrap().decision().degraded);
     assert!(!store.warnings("this process counts alone").is_empty());
-}
-
-#[test]
-#[ignore = "needs redis"]
-fn a_release_during_a_known_outage_is_sent_after_it() {
-    let (store, port) = (Store::start(Kind::Memory), free_port());
-    let start = || Server::start_at(port, "redis-server", &["--dir", store.folder.path().to_str().unwrap()]);
-    let server = start();
-    let jobs = open(&store.options().address(&server.url()).deadline(MINUTE), 2);
-    let [lost, postponed] = [(); 2].map(|()| jobs.try_acquire("ada").wait().unwrap());
-    assert_eq!(server.run("SAVE"), "+OK");
-    drop(server);
-    lost.release().wait();
-    assert_eq!(store.warnings("releases may be lost").len(), 1);
-    // These failures open the circuit breaker.
-    (0..5).for_each(|_| assert_eq!(jobs.in_flight("ada").wait(), 1));
-    postponed.release().wait();
-    let _server = start();
-    until(|| jobs.handle().usage("ada").wait().is_ok_and(|usage| usage[0].used == 1));
 }
 
 #[test]

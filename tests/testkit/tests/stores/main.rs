@@ -8,10 +8,12 @@ mod decisions;
 mod failures;
 mod flaws;
 mod handles;
+mod lease_failures;
 mod load;
 mod proxy;
 mod quota_vectors;
 mod quotas;
+mod reservations;
 mod several;
 mod store;
 #[path = "../../../../core/tests/api/subject.rs"]
