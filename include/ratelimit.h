@@ -1304,7 +1304,8 @@ ratelimit_status ratelimit_acquire(const ratelimit_concurrency *jobs,
 
 /**
  * Releases a place and frees its lease, which must not be used again. Any thread may call it. NULL is allowed and does
- * nothing. It blocks for the store's reply; if the store has failed, the place expires within lease_ms.
+ * nothing. It blocks for the store's reply, for at most one deadline. If Redis or PostgreSQL fails, the release is
+ * repeated in the background. In another store the place may have to expire.
  *
  * In the child of a fork, it only frees the child's copy of an inherited lease. The parent keeps the place.
  *
@@ -1313,8 +1314,8 @@ ratelimit_status ratelimit_acquire(const ratelimit_concurrency *jobs,
 RATELIMIT_API ratelimit_status ratelimit_release(ratelimit_lease *lease);
 
 /**
- * Counts the places that a key holds in all processes. A lease counts twice during its renewal. While the store has
- * failed, only this process's leases count.
+ * Counts the places that a key holds in all processes. While the store has failed, only this process's leases count.
+ * In the file store and in a cluster, a lease counts twice during its renewal.
  *
  * Fails with RATELIMIT_NULL_POINTER, RATELIMIT_UNKNOWN_VALUE, RATELIMIT_TOO_LONG (`key`).
  */
