@@ -7,6 +7,8 @@ import { backgroundTimer, ignore, type Lease } from "./lease.js";
 
 /** A server that has not started to read a body after this time has discarded it. */
 const UNREAD_MS = 5000;
+/** How long the source of a cancelled body may take to stop. One that waits for its next event may never do so. */
+const CANCEL_MS = 2000;
 
 /** Stands in for the limiter of a middleware. */
 export class Gate {
@@ -16,6 +18,8 @@ export class Gate {
     readonly limit: number,
     /** What holds the leases, for `sharesCounters`. */
     readonly wide: object,
+    /** Whether other processes see the leases. */
+    readonly isShared: boolean,
     readonly acquire: (key: Key) => Promise<Lease | Decision>,
     options: object,
   ) {
@@ -33,7 +37,7 @@ export class Gate {
     if ("allowed" in lease) return lease;
     this.#leases.set(lease.decision, lease);
     charges.leases ??= [];
-    charges.leases.push(new RequestLease(lease));
+    charges.leases.push(new RequestLease(lease, this.isShared));
     return lease.decision;
   }
 
@@ -56,7 +60,11 @@ export function rejectNextMiddleware(): never {
 
 /** The place of one request. */
 export class RequestLease {
-  constructor(readonly lease: Lease) {}
+  constructor(
+    readonly lease: Lease,
+    /** Whether other processes see the lease. If so, the response's last byte waits for the release. */
+    readonly isShared: boolean,
+  ) {}
 
   /** Returns a handler that frees the place once its body has ended. `otherwise` replaces a missing response. */
   wrap<R extends Request, A extends readonly unknown[]>(
@@ -102,22 +110,37 @@ export class RequestLease {
       await this.lease.release();
     };
     const cancel = (reason?: unknown) => {
-      cancelled ??= reader.cancel(reason).catch(ignore);
+      cancelled ??= cancelSource(reader, reason);
       return finish();
     };
     const abort = () => void cancel(signal.reason);
     let clearTimer = backgroundTimer(finish, UNREAD_MS);
     let chunks = 0;
+    // A client that knows the length does not wait for the end of the stream.
+    let unreadBytes = Number((this.isShared && response.headers.get("content-length")) || NaN);
+    let lastByte: Uint8Array | undefined;
     async function pull(controller: ReadableStreamDefaultController): Promise<void> {
       clearTimer();
+      if (lastByte !== undefined) {
+        await finish();
+        controller.enqueue(lastByte);
+        lastByte = undefined;
+        return;
+      }
       const { done, value } = await reader.read();
       // If the client has already left, workerd reads one chunk and drops the body without cancelling it.
       if (chunks++ === 0 && platform.requestContext) clearTimer = backgroundTimer(finish, UNREAD_MS);
-      if (!done) return controller.enqueue(value);
-      // Released first, so that the client's next request finds the place free.
-      await finish();
-      controller.close();
+      if (done) {
+        // Released first, so that the client's next request finds the place free.
+        await finish();
+        return controller.close();
+      }
+      unreadBytes -= value.byteLength;
+      if (unreadBytes !== 0 || !value.subarray) return controller.enqueue(value);
+      lastByte = value.subarray(-1);
+      controller.enqueue(value.subarray(0, -1));
     }
+    if (unreadBytes === 0) await finish();
     reader.closed.catch(finish);
     if (request.method === "HEAD" || signal.aborted) await cancel(signal.reason);
     else signal.addEventListener("abort", abort);
@@ -129,4 +152,12 @@ export class RequestLease {
       own.headers.set("content-type", "text/plain;charset=utf-8");
     return own;
   }
+}
+
+/** Resolves once the source of a body has stopped, or has had the time to. */
+function cancelSource(reader: ReadableStreamDefaultReader, reason: unknown): Promise<void> {
+  return new Promise((resolve) => {
+    const clearTimer = backgroundTimer(resolve, CANCEL_MS);
+    void reader.cancel(reason).catch(ignore).then(clearTimer).then(resolve);
+  });
 }

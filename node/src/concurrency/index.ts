@@ -186,7 +186,8 @@ class ConcurrencyLimit implements Concurrency {
       const decision = await this.#acquire(key, id);
       return decision.allowed ? this.#lease(key, id, decision, "request") : decision;
     };
-    return new Gate(this.limit, this.#places.stored ?? this.#places, acquire, options);
+    const { counts, stored } = this.#places;
+    return new Gate(this.limit, stored ?? this.#places, counts.traits.store !== "memory", acquire, options);
   }
 
   rejectNextMiddleware(): never {

@@ -131,21 +131,27 @@ export function watched(handler: RouteOptions["handler"]): RouteOptions["handler
     const watch = watchOf(reply.raw);
     if (watch === undefined) return handler.call(this, request, reply);
     // After a disconnect, a handler that returns `reply` resolves too early or never, depending on Fastify's version.
-    let isComplete = true;
+    let awaitsReply = false;
     const { then } = reply;
     const stuck = new Promise<void>((resolve) => {
       // biome-ignore lint/suspicious/noThenProperty: a reply is a thenable already.
-      reply.then = (...given) => {
-        isComplete = false;
+      reply.then = (fulfilled, rejected) => {
+        awaitsReply = true;
         finished(reply.raw, () => reply.sent || resolve());
-        then.apply(reply, given);
+        void new Promise<void>((resume) => {
+          then.call(reply, resume, rejected);
+          // The last byte waits for the handler's end, so the handler must not wait for that byte.
+          watch.onHold(resume);
+        }).then(fulfilled);
       };
     });
     const result = handler.call(this, request, reply);
     if (!isPromise(result)) return result;
     // A thenable, such as a query builder, must run only once.
     const promise = Promise.resolve(result);
-    void watch.during(Promise.race([promise.catch(() => {}), stuck]), () => isComplete);
+    // A handler that has started `reply.raw` may have left it to a callback.
+    const isComplete = () => !awaitsReply && !reply.raw.headersSent;
+    void watch.during(Promise.race([promise.catch(() => {}), stuck]), isComplete);
     return promise;
   };
   wrappers.add(wrapper);

@@ -1,4 +1,5 @@
-// With a lockout, a request that overtakes its predecessor's refund blocks the client. So the response waits for it.
+// Delays a response of Node.js until a store has replied. Otherwise the client's next request could overtake a release
+// and be denied, or overtake a refund and cause a lockout.
 import type { ServerResponse } from "node:http";
 import type { Writable } from "node:stream";
 import type { Charges } from "./charges.js";
@@ -6,27 +7,27 @@ import type { Charges } from "./charges.js";
 /** A longer timer would fire at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
+const HOLD = Symbol.for("ratelimit-rs.hold");
+type Transport = Writable & { [HOLD]?: { calls: number; readonly flush: () => void } | undefined };
+
+/** Returns what a response writes to. In HTTP/2 other responses share the socket. A pipelined one has none yet. */
+export function transportOf(response: ServerResponse & { readonly stream?: Writable }): Transport | null {
+  return response.stream ?? response.socket;
+}
+
 /** Delays the response while a limit with a lockout refunds, settles or resets, at most for its store's deadline. */
 export function holdForRefunds(charges: Charges, response: ServerResponse): void {
   if (charges.holdMs > 0 && charges.hold === undefined) install(charges, response);
 }
 
-function install(charges: Charges, response: ServerResponse & { readonly stream?: Writable }): void {
-  let inFlight = 0;
-  let release: (() => void) | undefined;
-
-  function hold(call: Promise<unknown>): void {
-    if (inFlight++ === 0) {
-      // In HTTP/2 other responses share the socket. After the end, it belongs to the next request.
-      const transport = response.stream ?? response.socket;
-      release = transport?.cork && !response.writableEnded ? cork(transport, charges.holdMs) : undefined;
-    }
-    void call.then(() => --inFlight === 0 && release?.());
+function install(charges: Charges, response: ServerResponse): void {
+  function hold(call: PromiseLike<unknown>): void {
+    holdUntil(response, withTimeout(call, charges.holdMs));
   }
 
   charges.hold = hold;
   // A rollback has already started.
-  if (charges.pending !== undefined) hold(Promise.resolve(charges.pending));
+  if (charges.pending !== undefined) hold(charges.pending);
   // Node.js calls this before the first write. A client can act on the headers of a stream, so `end` is too late.
   const { writeHead } = response;
   response.writeHead = ((...given: Parameters<typeof writeHead>) => {
@@ -38,21 +39,39 @@ function install(charges: Charges, response: ServerResponse & { readonly stream?
   }) as typeof writeHead;
 }
 
-/**
- * Buffers a transport's writes until the returned function is called, or the timeout expires. Unlike a deferred
- * `response.end`, this changes nothing that other middleware sees, such as `headersSent`, errors and backpressure.
- */
-function cork(transport: Writable, timeoutMs: number): () => void {
-  const { uncork, destroy } = transport;
-  const timer = setTimeout(release, Math.min(timeoutMs, MAX_TIMER_MS));
-  let isReleased = false;
+function withTimeout(call: PromiseLike<unknown>, timeoutMs: number): Promise<unknown> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, Math.min(timeoutMs, MAX_TIMER_MS));
+    call.then(() => clearTimeout(timer)).then(resolve);
+  });
+}
 
-  function release(): void {
-    if (isReleased) return;
-    isReleased = true;
-    clearTimeout(timer);
+/** Buffers what the response writes from now on, until a call has completed. The call must not reject or hang. */
+export function holdUntil(response: ServerResponse, call: Promise<unknown>): void {
+  const transport = transportOf(response);
+  // After the end, it is too late to start a hold.
+  if (!transport?.cork || (response.writableEnded && transport[HOLD] === undefined)) return;
+  transport[HOLD] ??= { calls: 0, flush: cork(transport) };
+  const hold = transport[HOLD];
+  hold.calls++;
+  void call.then(() => {
+    hold.calls--;
+    if (hold.calls > 0) return;
+    transport[HOLD] = undefined;
+    hold.flush();
+  });
+}
+
+/**
+ * Buffers a transport's writes until the returned function is called. Unlike a deferred `response.end`, this changes
+ * nothing that other middleware sees, such as `headersSent`, errors and backpressure.
+ */
+function cork(transport: Writable): () => void {
+  const { uncork, destroy } = transport;
+
+  function flush(): void {
     Object.assign(transport, { uncork, destroy });
-    for (let depth = transport.writableCorked; depth > 0; depth--) transport.uncork();
+    uncorkFully(transport);
   }
 
   transport.cork();
@@ -60,8 +79,13 @@ function cork(transport: Writable, timeoutMs: number): () => void {
   transport.uncork = () => {};
   // Express destroys the socket if a handler throws after responding, which must not lose that response.
   transport.destroy = (...given) => {
-    release();
+    flush();
     return destroy.apply(transport, given);
   };
-  return release;
+  return flush;
+}
+
+/** Sends what a transport has buffered, unless it is held. */
+export function uncorkFully(transport: Writable): void {
+  for (let depth = transport.writableCorked; depth > 0; depth--) transport.uncork();
 }

@@ -2,14 +2,22 @@
 import type { ServerResponse } from "node:http";
 import type { Server, Socket } from "node:net";
 import type { Duplex, Writable } from "node:stream";
-import type { Lease } from "../concurrency/lease.js";
+import timers from "node:timers/promises";
+import type { RequestLease } from "../concurrency/gate.js";
 import type { Charges } from "./charges.js";
-import { afterEnd } from "./node.js";
+import { holdUntil, transportOf, uncorkFully } from "./hold-response.js";
 
 /** How long a place is held after a disconnect, if nothing shows that the handler has ended. */
 const MAX_ORPHAN_MS = 300_000;
+/** After a disconnect, a response that has started counts as ended after this time without a write. */
+const MAX_IDLE_MS = 2000;
 /** No event reports that a piped stream has stalled. */
 const POLL_MS = 100;
+/** A response with more than this left to send keeps its place while the client downloads it. */
+const MAX_HELD_BYTES = 2 ** 20;
+
+/** Captured, because a response must not hang in a test with fake timers. */
+const nextTurn = timers.setImmediate;
 
 const WATCH = Symbol.for("ratelimit-rs.watch");
 type Watched = ServerResponse & { [WATCH]?: Watch; readonly stream?: Writable };
@@ -20,7 +28,7 @@ export function releaseLater(charges: Charges, response: Watched, reply?: Fastif
   const granted = charges.leases?.pop();
   if (granted === undefined) return;
   response[WATCH] ??= new Watch(response, reply);
-  response[WATCH].add(granted.lease);
+  response[WATCH].add(granted);
 }
 
 /** The status that logs show for a dropped request, as in nginx. */
@@ -46,16 +54,24 @@ export function watchOf(response: Watched): Watch | undefined {
   return response[WATCH];
 }
 
+/** Follows a response, and releases its request's leases. */
 export class Watch {
   readonly #response: Watched;
-  readonly #leases: Lease[] = [];
+  readonly #leases: RequestLease[] = [];
   readonly #sources: Duplex[] = [];
+  readonly #holdListeners: (() => void)[] = [];
   #handlers = 0;
   #isClosed = false;
-  #watchesSocket = false;
   /** Whether the application is known to have nothing more to write, apart from its piped streams. */
   #isWritten: boolean;
+  /** Whether the release is still to be awaited before the last byte. */
+  #holdsLastByte = false;
+  #writtenBytes = 0;
+  /** What the piped streams had buffered at the last poll. */
+  #bufferedLength = 0;
   #orphanMs = 0;
+  /** The `#orphanMs` of the last write, or `undefined` if the response has not started. */
+  #lastWriteMs: number | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(response: Watched, reply: FastifyReply | undefined) {
@@ -73,11 +89,16 @@ export class Watch {
       this.#sources.push(source as Duplex);
       this.#isWritten = true;
     });
-    // `pipeline` from a generator or a web stream emits no `pipe`. It only removes this listener when it has stopped.
-    response.on("removeListener", (event, listener) => {
-      if (event === "drain" && listener.name === "resume" && response.destroyed) this.#isWritten = true;
-    });
-    afterEnd(response, () => this.end());
+    const { write, end } = response;
+    response.write = ((...given: Parameters<typeof write>) => {
+      this.#beforeWrite(given[0], given[1]);
+      return write.apply(response, given);
+    }) as typeof write;
+    response.end = ((...given: Parameters<typeof end>) => {
+      this.#beforeLastByte();
+      queueMicrotask(() => this.end());
+      return end.apply(response, given);
+    }) as typeof end;
     if (reply === undefined) return;
     // At a disconnect Fastify cancels a web stream, and may never end the response.
     const { send } = reply;
@@ -87,8 +108,9 @@ export class Watch {
     };
   }
 
-  add(lease: Lease): void {
+  add(lease: RequestLease): void {
     this.#leases.push(lease);
+    this.#holdsLastByte ||= lease.isShared;
     this.#update();
   }
 
@@ -100,60 +122,101 @@ export class Watch {
   }
 
   /** Holds the places while a handler runs. `isComplete` tells afterwards whether it has left no work to a callback. */
-  async during<T>(handler: PromiseLike<T>, isComplete = () => true): Promise<T> {
+  async during<T>(handler: PromiseLike<T>, isComplete: () => boolean): Promise<T> {
     this.#handlers++;
     try {
       return await handler;
     } finally {
+      this.#handlers--;
       // The framework first has to pipe the body that the handler has returned.
       setImmediate(() => {
-        this.#handlers--;
         this.#isWritten ||= isComplete();
         this.#update();
       });
     }
   }
 
+  /** Calls `listener` if the response is complete, and its last bytes are held back for the release. */
+  onHold(listener: () => void): void {
+    this.#holdListeners.push(listener);
+  }
+
+  #beforeWrite(chunk: string | Uint8Array, encoding: BufferEncoding): void {
+    this.#lastWriteMs = this.#orphanMs;
+    if (!this.#holdsLastByte || !chunk) return;
+    this.#writtenBytes += Buffer.byteLength(chunk, typeof encoding === "string" ? encoding : "utf8");
+    // A client that knows the length does not wait for `end`.
+    if (this.#writtenBytes === Number(this.#response.getHeader("content-length"))) this.#beforeLastByte();
+  }
+
+  /** Releases before the client has the whole response, because its next request may reach another process. */
+  #beforeLastByte(): void {
+    const transport = transportOf(this.#response);
+    if (!this.#holdsLastByte || !transport) return;
+    this.#holdsLastByte = false;
+    // Node.js buffers the writes of one tick, and a stream's last chunk must not wait.
+    if (this.#response.chunkedEncoding) uncorkFully(transport);
+    // A handler that responds in its last statement has ended by the next turn of the event loop.
+    const released = nextTurn().then(() => {
+      if (this.#handlers > 0 || !this.#isWritten || transport.writableLength > MAX_HELD_BYTES) return;
+      return this.#release();
+    });
+    holdUntil(this.#response, released);
+    for (const listener of this.#holdListeners) listener();
+  }
+
+  #release(): Promise<unknown> {
+    return Promise.all(this.#leases.splice(0).map(({ lease }) => lease.release()));
+  }
+
   #update(): void {
     clearTimeout(this.#timer);
-    // A pipelined response has no socket until its turn, and gets no event if the client leaves before that.
-    const transport = this.#response.stream ?? this.#response.socket;
+    const transport = transportOf(this.#response);
     if (this.#handlers > 0 || (!this.#isClosed && transport && !transport.destroyed)) return;
+    // A pipelined response has no socket until its turn, and gets no event if the client leaves before that.
     const isQueued = !this.#isClosed && !transport && this.#response.req?.socket?.destroyed === false;
-    if (!this.#isWritten && !this.#watchesSocket && transport?.destroyed && !this.#response.stream) {
-      this.#watchesSocket = true;
-      onAbandoned(this.#response, transport as Socket, () => {
-        this.#isWritten = true;
-      });
-    }
-    const hasEnded = this.#isWritten && this.#sources.every(hasStopped);
-    if (isQueued ? this.#response.writableEnded : hasEnded || this.#orphanMs >= MAX_ORPHAN_MS) {
-      for (const lease of this.#leases.splice(0)) void lease.release();
+    if (isQueued ? this.#response.writableEnded : this.#hasEnded()) {
+      void this.#release();
       return;
     }
     this.#timer = setTimeout(() => {
-      if (!isQueued) this.#orphanMs += POLL_MS;
+      if (!isQueued) this.#poll();
       this.#update();
     }, POLL_MS).unref();
   }
+
+  /** Advances the time since the disconnect, and notes the output that does not pass through `write`. */
+  #poll(): void {
+    if (this.#response.headersSent) this.#lastWriteMs ??= this.#orphanMs;
+    this.#orphanMs += POLL_MS;
+    const length = this.#sources.reduce((sum, source) => sum + bufferedLength(source), 0);
+    if (length !== this.#bufferedLength) this.#lastWriteMs = this.#orphanMs;
+    this.#bufferedLength = length;
+  }
+
+  /** Returns whether the work for a closed response has ended, or must be assumed to have. */
+  #hasEnded(): boolean {
+    const isWritten = this.#isWritten || wasDestroyedByApplication(this.#response);
+    if (isWritten && this.#sources.every(hasStopped)) return true;
+    // Libraries such as Vercel's AI SDK stop writing at a disconnect, and never call `end`.
+    if (this.#lastWriteMs !== undefined && this.#orphanMs - this.#lastWriteMs > MAX_IDLE_MS) return true;
+    return this.#orphanMs >= MAX_ORPHAN_MS;
+  }
 }
 
-/**
- * Reports that the application has destroyed a closed connection, or does so later. That is how Express ends a handler
- * that throws in the middle of its response.
- */
-function onAbandoned(response: ServerResponse, socket: Socket & { server?: Server }, action: () => void): void {
-  // Their emulated sockets do not show who closed them.
-  if ("Bun" in globalThis || "Deno" in globalThis) return;
+/** That is how Express ends a handler that throws in the middle of its response. */
+function wasDestroyedByApplication(response: Watched): boolean {
+  const socket: (Socket & { server?: Server }) | null = response.socket;
+  // The emulated sockets of Bun and Deno do not show who closed them.
+  if (response.stream || !socket?.destroyed || "Bun" in globalThis || "Deno" in globalThis) return false;
   // A client can also provoke a timeout, or a `clientError` listener.
   const mayBeClient =
     socket.readableEnded || socket.errored || socket.timeout || socket.server?.listenerCount("clientError") !== 0;
-  if (response.errored || !mayBeClient) action();
-  const { destroy } = socket;
-  socket.destroy = (error) => {
-    if (error === undefined) action();
-    return destroy.call(socket, error);
-  };
+  return Boolean(response.errored) || !mayBeClient;
+}
+
+function bufferedLength({ readableLength = 0, writableLength = 0 }: Partial<Duplex>): number {
+  return readableLength + writableLength;
 }
 
 /** `pipe` does not destroy its source at a disconnect. The source goes on until it ends or its buffer is full. */

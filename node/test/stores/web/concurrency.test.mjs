@@ -159,24 +159,6 @@ test("streams keep their places while Redis is stopped", async (context) => {
   await Promise.all(all.map(({ jobs }) => holds(jobs, 0)));
 });
 
-test("a handler that never ends its response loses its place 5 minutes after a disconnect", async (context) => {
-  const jobs = concurrency(1);
-  const limit = express.rateLimit(jobs, { key });
-  const server = createServer((request, response) => limit(request, response, () => response.write("a")));
-  const client = open(await served(context, server), "/");
-  const [[, response]] = await Promise.all([once(server, "request"), once(client, "response")]);
-  const timers = [];
-  context.mock.method(globalThis, "setTimeout", (action, ms) => ({ unref: () => void timers.push({ action, ms }) }));
-  client.destroy();
-  await once(response, "close");
-  let heldMs = 0;
-  for (const { action, ms } of timers) {
-    heldMs += ms * (await jobs.inFlight("a"));
-    action();
-  }
-  assert.deepEqual([heldMs, await jobs.inFlight("a")], [300_000, 0]);
-});
-
 describe("an Express handler that never calls end", { concurrency: true }, () => {
   async function* after(work) {
     await work;
