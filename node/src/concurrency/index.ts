@@ -1,7 +1,7 @@
 // The entry point `ratelimit-rs/concurrency`. The rules are in the engine.
 import part from "../../dist/concurrency.wasm";
 import type { Decision } from "../engine/decision.js";
-import { ACQUIRE, CLOSE, IN_FLIGHT } from "../engine/ffi.js";
+import { ACQUIRE, ACQUIRE_FOR_REQUEST, CLOSE, IN_FLIGHT, RELEASE_RESERVATION, RESERVE } from "../engine/ffi.js";
 import type { KeyLike } from "../engine/key.js";
 import type { Policy } from "../engine/policy.js";
 import {
@@ -32,9 +32,9 @@ import type { SharedOptions } from "../stores/shared.js";
 import { Gate, rejectNextMiddleware } from "./gate.js";
 import { HeldLease, type Holder, type Lease, releaseAbandoned } from "./lease.js";
 import { nextId, Places } from "./places.js";
-import type { AcquireOptions, Concurrency, ConcurrencyOptions } from "./types.js";
+import type { AcquireOptions, Concurrency, ConcurrencyOptions, ReservationOptions } from "./types.js";
 
-export type { AcquireOptions, Concurrency, ConcurrencyOptions, Lease };
+export type { AcquireOptions, Concurrency, ConcurrencyOptions, Lease, ReservationOptions };
 
 /**
  * Creates a limit on the jobs in flight per key, across all processes that share its store. Leases are renewed in the
@@ -85,6 +85,14 @@ function openInProcess(policies: Policy[], { name = "", clock, ...options }: Sha
   return adopt(openStore(policies, { ...options, name }, open), { store: "memory", clock });
 }
 
+function reservationId(method: string, options: ReservationOptions | undefined): string {
+  const advice = `Write ${method}(key, { id: "job-1" })`;
+  if (typeof options === "string") wrongType("options", options, `an object. ${advice}`);
+  if (options !== undefined) checkOptions(options, "id");
+  const id = options?.id;
+  return typeof id === "string" ? id : wrongType("id", id, `a string that identifies the job. ${advice}`);
+}
+
 class ConcurrencyLimit implements Concurrency {
   readonly #places: Places;
   /** By limit. Middleware prepares its headers once for each object. */
@@ -103,7 +111,7 @@ class ConcurrencyLimit implements Concurrency {
   async run<T>(key: KeyLike, job: () => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
     if (typeof job !== "function") wrongType("job", job, "a function. Write run(key, () => work())");
     const id = nextId();
-    const lease = this.#lease(key, id, await this.#acquire(key, id, options), "job");
+    const lease = this.#lease(key, id, await this.#acquire(ACQUIRE, key, id, options), "job");
     try {
       return await job();
     } finally {
@@ -113,7 +121,21 @@ class ConcurrencyLimit implements Concurrency {
 
   async hold(key: KeyLike, options?: AcquireOptions): Promise<Lease> {
     const id = nextId();
-    return this.#lease(key, id, await this.#acquire(key, id, options), "user");
+    return this.#lease(key, id, await this.#acquire(ACQUIRE, key, id, options), "user");
+  }
+
+  async reserve(key: KeyLike, options: ReservationOptions): Promise<Decision> {
+    const id = reservationId("reserve", options);
+    if (attached.isAllDisabled) return this.#allowUncounted(key);
+    releaseAbandoned();
+    return callAsync(this.#places.counts, () => this.#places.startWithId(RESERVE, key, this.limit, id));
+  }
+
+  async release(key: KeyLike, options: ReservationOptions): Promise<boolean> {
+    const id = reservationId("release", options);
+    if (attached.isAllDisabled) return true;
+    const start = () => this.#places.startWithId(RELEASE_RESERVATION, key, this.limit, id);
+    return (await callAsync<number>(this.#places.counts, start)) === 1;
   }
 
   withLimit(limit: number): Concurrency {
@@ -144,20 +166,22 @@ class ConcurrencyLimit implements Concurrency {
     result();
   }
 
-  #acquire(key: KeyLike, id: number, options?: AcquireOptions): Promise<Decision> {
+  #acquire(operation: number, key: KeyLike, id: number, options?: AcquireOptions): Promise<Decision> {
     if (options !== undefined) checkOptions(options, "timeoutMs", "signal");
     const { timeoutMs = 0, signal } = options ?? {};
     checkWait(timeoutMs, signal);
-    const { limit } = this;
-    const { counts } = this.#places;
-    if (attached.isAllDisabled) {
-      hot.check(counts.begin(key, counts.now(), 1));
-      return Promise.resolve({ ...result<Decision>(), limit, remaining: limit });
-    }
+    if (attached.isAllDisabled) return Promise.resolve(this.#allowUncounted(key));
     releaseAbandoned();
     const start = (elapsedMs: number) =>
-      this.#places.start(ACQUIRE, key, limit, id, timeoutMs && Math.max(1, timeoutMs - elapsedMs));
-    return callAsync(counts, start, timeoutMs > 0, signal);
+      this.#places.start(operation, key, this.limit, id, timeoutMs && Math.max(1, timeoutMs - elapsedMs));
+    return callAsync(this.#places.counts, start, timeoutMs > 0, signal);
+  }
+
+  /** Returns the decision of a limit that the test helpers have disabled. */
+  #allowUncounted(key: KeyLike): Decision {
+    const { counts } = this.#places;
+    hot.check(counts.begin(key, counts.now(), 1));
+    return { ...result<Decision>(), limit: this.limit, remaining: this.limit };
   }
 
   #lease(key: KeyLike, id: number, decision: Decision, holder: Holder): Lease {
@@ -183,7 +207,7 @@ class ConcurrencyLimit implements Concurrency {
   leaseGate(options: object): Gate {
     const acquire = async (key: KeyLike) => {
       const id = nextId();
-      const decision = await this.#acquire(key, id);
+      const decision = await this.#acquire(ACQUIRE_FOR_REQUEST, key, id);
       return decision.allowed ? this.#lease(key, id, decision, "request") : decision;
     };
     const { counts, stored } = this.#places;

@@ -1,4 +1,5 @@
 // The public types of concurrency limits.
+import type { Decision } from "../engine/decision.js";
 import type { KeyLike } from "../engine/key.js";
 import type { OnStoreError, Stats } from "../limiter/options.js";
 import type { SharedOptions } from "../stores/shared.js";
@@ -12,7 +13,10 @@ export interface ConcurrencyOptions
   readonly name?: string | undefined;
   /** Where the leases are kept: any store of `shared` except a function. By default they are in this process. */
   readonly store?: Exclude<SharedOptions["store"], Increment> | undefined;
-  /** How long a crashed process keeps its places, in milliseconds, from 1,000 to 3,600,000. Defaults to 15,000. */
+  /**
+   * How long a crashed process keeps its places, and how long a reservation lasts. It is in milliseconds, from 1,000 to
+   * 86,400,000, and defaults to 15,000.
+   */
   readonly leaseMs?: number | undefined;
   /**
    * What happens while the store has failed. `"local"`, the default, enforces the limit in each process. `"allow"` fails
@@ -27,6 +31,12 @@ export interface AcquireOptions {
   readonly timeoutMs?: number | undefined;
   /** Cancels the wait. It does not interrupt a job that has started, or free its place. */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of a concurrency limit's `reserve` and `release`. */
+export interface ReservationOptions {
+  /** Identifies the reservation among those of its key, in all processes and languages. Any string, such as a job's ID. */
+  readonly id: string;
 }
 
 /** A limit on the jobs in flight per key, as returned by `concurrency`. Middleware accepts it in place of a limiter. */
@@ -53,6 +63,37 @@ export interface Concurrency {
    * @throws Rejects with `RateLimited` if no place is free within `timeoutMs`.
    */
   hold(key: KeyLike, options?: AcquireOptions): Promise<Lease>;
+  /**
+   * Takes a place under an ID, such as that of a queued job, so that any process can `release` it. It never waits.
+   *
+   * The place expires after `leaseMs`, and is not renewed automatically. To renew it, call this again with the same key
+   * and ID. While the store has failed, the decision is a degraded denial, unless `onStoreError` is `"allow"`. The store
+   * may have taken the place nevertheless, so retry with the same ID or release it.
+   *
+   * ```js
+   * import { concurrency } from "ratelimit-rs/concurrency";
+   *
+   * const jobs = concurrency(1, { leaseMs: 600_000 });
+   * assert.ok((await jobs.reserve("team", { id: "run-1" })).allowed);
+   * assert.ok(!(await jobs.reserve("team", { id: "run-2" })).allowed);
+   * await jobs.release("team", { id: "run-1" });
+   * ```
+   *
+   * @param key - Who or what is limited, such as a user ID.
+   * @param options - The reservation's `id`.
+   * @returns The decision. It is an object, which is always truthy, so test its `allowed`.
+   * @throws Rejects with the code `unsupported` if the store is not Redis, PostgreSQL or memory.
+   */
+  reserve(key: KeyLike, options: ReservationOptions): Promise<Decision>;
+  /**
+   * Frees the place that any process has taken with `reserve` under this key and ID. An unknown ID is no error.
+   *
+   * @param key - Who or what is limited, such as a user ID.
+   * @param options - The reservation's `id`.
+   * @returns Whether the store has confirmed the release. If not, call it again, or the place may stay taken for `leaseMs`.
+   * @throws Rejects with the code `unsupported` if the store is not Redis, PostgreSQL or memory.
+   */
+  release(key: KeyLike, options: ReservationOptions): Promise<boolean>;
   /**
    * Returns a view that shares this one's leases but enforces another limit, such as that of a customer's plan.
    *

@@ -1,10 +1,11 @@
-// Concurrency limits in stores: renewal and its timer.
+// Concurrency limits in stores: renewal, its timer, and the repeated check of middleware.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import Redis from "ioredis";
+import { rateLimit } from "ratelimit-rs/fetch";
 import { builds } from "../support/concurrency-builds.mjs";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
@@ -39,6 +40,25 @@ describe("leases", { concurrency: true }, () => {
       assert.deepEqual([await waiting, await observer.inFlight("a")], ["ran", 0]);
     });
   }
+
+  test("of another server that end during a denied check, admit a request but not a job", async () => {
+    const options = { name: "repeated", leaseMs: 3_600_000, deadlineMs: 60_000 };
+    const other = native.concurrency(1, { ...options, store: url });
+    let lease;
+    const store = native.redisThrough(async (command) => {
+      const reply = await send(command);
+      await lease?.release();
+      return reply;
+    });
+    const jobs = native.concurrency(1, { ...options, store });
+    await jobs.run("a", () => {});
+
+    lease = await other.hold("a");
+    await assert.rejects(jobs.hold("a"), { name: "RateLimited" });
+    lease = await other.hold("a");
+    const handler = rateLimit(jobs, { key: () => "a" })(() => new Response());
+    assert.equal((await handler(new Request("http://localhost/"))).status, 200);
+  });
 
   for (const [entry, store] of [
     ["ratelimit-rs", url],
