@@ -46,6 +46,8 @@ struct Queue {
 struct Entry {
     release: Unconfirmed,
     queued_ms: u64,
+    /// Whether it frees what a failed attempt may have taken. That store has just failed, so an exit does not wait for it.
+    follows_failure: bool,
     state: Delivery,
 }
 
@@ -82,8 +84,9 @@ impl Releases {
     /// Returns whether a release that was queued after this time is still on its way to a store that may work.
     #[must_use]
     pub fn has_pending_since(&self, since_ms: u64) -> bool {
-        let is_pending =
-            |entry: &Entry| entry.queued_ms > since_ms && !matches!(entry.state, Delivery::Postponed { .. });
+        let is_pending = |entry: &Entry| {
+            entry.queued_ms > since_ms && !entry.follows_failure && !matches!(entry.state, Delivery::Postponed { .. })
+        };
         self.0.lock().entries.values().any(is_pending)
     }
 
@@ -95,7 +98,8 @@ impl Releases {
     pub(super) fn add(&self, release: Unconfirmed, state: Delivery, now_ms: u64) -> bool {
         let mut queue = self.0.lock();
         if queue.entries.len() < MAX_RELEASES {
-            queue.entries.insert(release.number, Entry { release, queued_ms: now_ms, state });
+            let follows_failure = matches!(state, Delivery::Due { .. });
+            queue.entries.insert(release.number, Entry { release, queued_ms: now_ms, follows_failure, state });
         }
         !mem::replace(&mut queue.has_timer, true)
     }
