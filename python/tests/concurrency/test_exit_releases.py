@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from conftest import PATIENCE_S, Redis, eventually
+from conftest import PATIENCE_S, Redis, eventually, free_port
+from interpreter import said
 from lease_stores import HOUR_MS
 from redis import Redis as Client
 
@@ -77,6 +78,23 @@ def test_an_exit_does_not_wait_out_the_deadline_if_the_store_is_down(own_redis: 
         own_redis.kill()
         end(process, last_line)
         assert process.wait(PATIENCE_S) == 0
+
+
+def test_an_exit_does_not_wait_for_a_store_that_has_failed_the_acquire() -> None:
+    program = f"""
+        import logging, signal, socket, ratelimit
+        logging.disable()
+        signal.alarm({PATIENCE_S})
+        port = {free_port()}
+        jobs = ratelimit.Concurrency(
+            1, name="jobs", store=f"redis://127.0.0.1:{{port}}", lease_ms={HOUR_MS}, deadline_ms={HOUR_MS}
+        )
+        with jobs.hold("ada") as decision:
+            print(decision.decided_by)
+        # From now on the store is silent, so a wait for it would not end.
+        socket.create_server(("127.0.0.1", port)).detach()
+    """
+    assert said(program) == "local\n"
 
 
 def test_an_exit_does_not_need_the_store_if_all_releases_are_confirmed(own_redis: Redis) -> None:

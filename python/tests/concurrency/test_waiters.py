@@ -55,12 +55,13 @@ def test_a_call_that_has_waited_for_long_is_as_likely_to_get_a_place_as_a_newcom
             winners.setdefault(key, jobs)
 
     async def main() -> None:
-        assert all([await holder.areserve(key, id="first") for key in keys])
+        holds = [holder.hold(key) for key in keys]
+        await asyncio.gather(*(hold.__aenter__() for hold in holds))
         waiters = []
-        for jobs, seconds in (older, 5), (newer, 0.5):
+        for jobs, seconds in (older, 8), (newer, 0.5):
             waiters += [asyncio.create_task(wait(jobs, key)) for key in keys]
             await asyncio.sleep(seconds)
-        await asyncio.gather(*(holder.arelease(key, id="first") for key in keys), *waiters)
+        await asyncio.gather(*(hold.__aexit__() for hold in holds), *waiters)
 
     asyncio.run(main())
     # A fair coin leaves this range in fewer than one of a million runs.
