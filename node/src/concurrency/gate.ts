@@ -116,8 +116,9 @@ export class RequestLease {
     const abort = () => void cancel(signal.reason);
     let clearTimer = backgroundTimer(finish, UNREAD_MS);
     let chunks = 0;
-    // A client that knows the length does not wait for the end of the stream.
-    let unreadBytes = Number((this.isShared && response.headers.get("content-length")) || NaN);
+    // A client that knows the length does not wait for the end of the stream, so the last byte is held back instead.
+    const length = this.isShared ? response.headers.get("content-length") : null;
+    let unreadBytes = length === null ? Infinity : Number(length);
     let lastByte: Uint8Array | undefined;
     async function pull(controller: ReadableStreamDefaultController): Promise<void> {
       clearTimer();

@@ -5,14 +5,9 @@ import type { Duplex, Writable } from "node:stream";
 import timers from "node:timers/promises";
 import type { RequestLease } from "../concurrency/gate.js";
 import type { Charges } from "./charges.js";
+import { hasStopped, IdleClock, POLL_MS, wasDestroyedByApplication } from "./closed-response.js";
 import { holdUntil, transportOf, uncorkFully } from "./hold-response.js";
 
-/** How long a place is held after a disconnect, if nothing shows that the handler has ended. */
-const MAX_ORPHAN_MS = 300_000;
-/** After a disconnect, a response that has started counts as ended after this time without a write. */
-const MAX_IDLE_MS = 2000;
-/** No event reports that a piped stream has stalled. */
-const POLL_MS = 100;
 /** A response with more than this left to send keeps its place while the client downloads it. */
 const MAX_HELD_BYTES = 2 ** 20;
 
@@ -60,6 +55,7 @@ export class Watch {
   readonly #leases: RequestLease[] = [];
   readonly #sources: Duplex[] = [];
   readonly #holdListeners: (() => void)[] = [];
+  readonly #idleClock = new IdleClock();
   #handlers = 0;
   #isClosed = false;
   /** Whether the application is known to have nothing more to write, apart from its piped streams. */
@@ -67,11 +63,6 @@ export class Watch {
   /** Whether the release is still to be awaited before the last byte. */
   #holdsLastByte = false;
   #writtenBytes = 0;
-  /** What the piped streams had buffered at the last poll. */
-  #bufferedLength = 0;
-  #orphanMs = 0;
-  /** The `#orphanMs` of the last write, or `undefined` if the response has not started. */
-  #lastWriteMs: number | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(response: Watched, reply: FastifyReply | undefined) {
@@ -142,7 +133,7 @@ export class Watch {
   }
 
   #beforeWrite(chunk: string | Uint8Array, encoding: BufferEncoding): void {
-    this.#lastWriteMs = this.#orphanMs;
+    this.#idleClock.noteWrite();
     if (!this.#holdsLastByte || !chunk) return;
     this.#writtenBytes += Buffer.byteLength(chunk, typeof encoding === "string" ? encoding : "utf8");
     // A client that knows the length does not wait for `end`.
@@ -180,48 +171,14 @@ export class Watch {
       return;
     }
     this.#timer = setTimeout(() => {
-      if (!isQueued) this.#poll();
+      if (!isQueued) this.#idleClock.poll(this.#response, this.#sources);
       this.#update();
     }, POLL_MS).unref();
-  }
-
-  /** Advances the time since the disconnect, and notes the output that does not pass through `write`. */
-  #poll(): void {
-    if (this.#response.headersSent) this.#lastWriteMs ??= this.#orphanMs;
-    this.#orphanMs += POLL_MS;
-    const length = this.#sources.reduce((sum, source) => sum + bufferedLength(source), 0);
-    if (length !== this.#bufferedLength) this.#lastWriteMs = this.#orphanMs;
-    this.#bufferedLength = length;
   }
 
   /** Returns whether the work for a closed response has ended, or must be assumed to have. */
   #hasEnded(): boolean {
     const isWritten = this.#isWritten || wasDestroyedByApplication(this.#response);
-    if (isWritten && this.#sources.every(hasStopped)) return true;
-    // Libraries such as Vercel's AI SDK stop writing at a disconnect, and never call `end`.
-    if (this.#lastWriteMs !== undefined && this.#orphanMs - this.#lastWriteMs > MAX_IDLE_MS) return true;
-    return this.#orphanMs >= MAX_ORPHAN_MS;
+    return (isWritten && this.#sources.every(hasStopped)) || this.#idleClock.hasExpired();
   }
-}
-
-/** That is how Express ends a handler that throws in the middle of its response. */
-function wasDestroyedByApplication(response: Watched): boolean {
-  const socket: (Socket & { server?: Server }) | null = response.socket;
-  // The emulated sockets of Bun and Deno do not show who closed them.
-  if (response.stream || !socket?.destroyed || "Bun" in globalThis || "Deno" in globalThis) return false;
-  // A client can also provoke a timeout, or a `clientError` listener.
-  const mayBeClient =
-    socket.readableEnded || socket.errored || socket.timeout || socket.server?.listenerCount("clientError") !== 0;
-  return Boolean(response.errored) || !mayBeClient;
-}
-
-function bufferedLength({ readableLength = 0, writableLength = 0 }: Partial<Duplex>): number {
-  return readableLength + writableLength;
-}
-
-/** `pipe` does not destroy its source at a disconnect. The source goes on until it ends or its buffer is full. */
-function hasStopped(source: Duplex & { readonly _readableState?: { readonly ended: boolean } }): boolean {
-  if (source.destroyed) return source.closed !== false;
-  if (source.writableEnded || source._readableState?.ended) return true;
-  return !source.writable && source.readableLength >= source.readableHighWaterMark;
 }

@@ -123,6 +123,22 @@ for (const name of ["Fastify with hijack", "Koa"]) {
   });
 }
 
+test("a handler that throws in the middle of its response frees its place at once", async (context) => {
+  const jobs = concurrency(1);
+  // Express logs the error.
+  context.mock.method(console, "error", () => {});
+  const server = servers.Express(jobs, (response) => {
+    startStream(response);
+    response.once("close", () => server.emit("closed"));
+    throw new Error("expected");
+  });
+  const { port } = await served(context, server);
+  get({ host: "127.0.0.1", port, agent: false }).on("error", () => {});
+  await once(server, "closed");
+  await nextTurn();
+  assert.equal(await jobs.inFlight("a"), 0);
+});
+
 test("a write to a piped stream counts as a write to the response", async (context) => {
   const source = new PassThrough({ highWaterMark: 1 });
   const { heldMs } = await disconnect(context, "Express", (response) => void source.pipe(response));
