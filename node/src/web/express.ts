@@ -40,7 +40,10 @@ export interface Options extends ExpressOptions {
   readonly max?: Count | undefined;
 }
 
-/** The Express middleware that `rateLimit` returns. Await a call to wait until it has denied the request or called `next`. */
+/**
+ * The Express middleware that `rateLimit` returns. In Express and plain `node:http`, await a call to wait until it has
+ * denied the request or called `next`.
+ */
 export interface RateLimitRequestHandler extends RequestHandler, Settlement<IncomingMessage> {
   /**
    * Restores a key's full limit. With a plan function, it does so in every limiter that this process has used for it.
@@ -51,6 +54,14 @@ export interface RateLimitRequestHandler extends RequestHandler, Settlement<Inco
 }
 
 const RESOLVED = Promise.resolve();
+
+/**
+ * Restify and Nitro's h3 run the next handler when a middleware's promise resolves, even after a denial. Restify sets
+ * `serverName`. h3 has no mark of its own, and sets `originalUrl` without Express's `app`, as Connect does.
+ */
+function mayTakePromiseForNext(request: Partial<Request> & { readonly serverName?: string }): boolean {
+  return request.serverName !== undefined || (request.app === undefined && request.originalUrl !== undefined);
+}
 
 const express: Platform<Request, Response> = {
   ...node,
@@ -116,8 +127,12 @@ export function rateLimit(
         const wait = response.getHeader("retry-after");
         setHeaders(charges, response);
         // After `next("route")`, the next route may be the one that writes the denial.
-        if (!error) response.status(before).removeHeader("retry-after");
-        else if (wait !== undefined) response.setHeader("retry-after", wait);
+        if (!error) {
+          response.statusCode = before;
+          response.removeHeader("retry-after");
+        } else if (wait !== undefined) {
+          response.setHeader("retry-after", wait);
+        }
       }
       next(error);
     });
@@ -128,10 +143,10 @@ export function rateLimit(
     });
   }
 
-  function rateLimit(request: Request, response: Response, next: NextFunction): Promise<void> {
+  function rateLimit(request: Request, response: Response, next: NextFunction): Promise<void> | undefined {
     const done = then(limit.evaluate(request, response), (denial) => proceed(denial, request, response, next));
-    if (!isPromise(done)) return RESOLVED;
-    return Promise.resolve(done).then(() => {}, (error) => next(errorOf(error)));
+    const decision = isPromise(done) ? Promise.resolve(done).then(() => {}, (error) => next(errorOf(error))) : RESOLVED;
+    return mayTakePromiseForNext(request) ? undefined : decision;
   }
 
   rateLimit.resetKey = async (key: KeyLike) => {

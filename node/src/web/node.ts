@@ -72,7 +72,9 @@ export function afterEnd(response: ServerResponse, action: () => void): void {
 /** Sends the default response to a denied request. */
 export function sendDenial(response: ServerResponse, { status, contentType, body }: Refusal): void {
   // The body is ASCII, so its length is the byte count. The header is set explicitly so that HEAD gets it too.
-  response.writeHead(status, { "content-type": contentType, "content-length": body.length }).end(body);
+  response.writeHead(status, { "content-type": contentType, "content-length": body.length });
+  // Restify's `writeHead` does not return the response.
+  response.end(body);
 }
 
 /** Applies `refundIf` once the status of the response is known. */

@@ -166,6 +166,44 @@ test("the middleware's promise resolves after its decision", async (context) => 
   }
 });
 
+/** Servers that continue when a middleware's promise resolves, with what they do to a request and its response. */
+const CONTINUING = {
+  Restify(request, response) {
+    request.serverName = "restify";
+    const { writeHead } = response;
+    response.writeHead = (...given) => void writeHead.apply(response, given);
+  },
+  "Nitro's h3"(request) {
+    request.originalUrl = request.url;
+  },
+};
+
+for (const [name, prepare] of Object.entries(CONTINUING)) {
+  test(`${name} runs only allowed requests, once`, async (context) => {
+    for (const [options, expected] of [
+      [{}, [200, 429]],
+      [{ key: () => sleep(1, "ada") }, [200, 429]],
+      [{ key: () => Promise.reject(new Error("expected")) }, [500, 500]],
+      [{ onDenied: (_, response) => void setImmediate(() => response.end()) }, [200, 429]],
+      [{ onDenied: (_request, _response, _decision, next) => next() }, [200, 200]],
+    ]) {
+      const limit = ours.rateLimit("sliding 1/day", options);
+      let runs = 0;
+      const server = createServer((request, response) => {
+        const next = (error) => {
+          if (error) response.statusCode = 500;
+          else runs += 1;
+          response.end();
+        };
+        prepare(request, response);
+        limit(request, response, next)?.then(next);
+      });
+      assert.deepEqual(await statuses(await served(context, server), "/", 2), expected);
+      assert.equal(runs, expected.filter((status) => status === 200).length);
+    }
+  });
+}
+
 test("require returns the function, with every export as a property", () => {
   const required = createRequire(import.meta.url)("ratelimit-rs/express");
   assert.deepEqual([required.rateLimit, required.default, required.__esModule], [required, required, true]);
