@@ -32,14 +32,23 @@ interface Route {
   readonly steps: WeakMap<NamedLimits, Map<string, Step[]>>;
 }
 
+/** What the first guard of a route with decorators leaves for the other guards and the interceptors. */
+interface Progress {
+  readonly route: Route;
+  /** The limits that replace those of the modules, or `undefined` if the route is exempt from them. */
+  readonly replacingModules: readonly NestLimit[] | undefined;
+  /** The steps that are deferred until after the guards. */
+  readonly waiting: Step[];
+}
+
 /** The routes by controller and handler. Controllers can inherit the same handler. */
 const routes = new WeakMap<object, WeakMap<object, Route>>();
 
 /** The metadata with the `Level` of a route or a controller. */
 export const LEVEL = "ratelimit-rs.level";
-/** The request property that lists the steps deferred until after the guards. If set, the others were checked. */
-const WAITING = Symbol.for("ratelimit-rs.waiting");
-type Carrier = { [WAITING]?: Step[] };
+/** The request property with its `Progress`. */
+const PROGRESS = Symbol.for("ratelimit-rs.progress");
+type Carrier = { [PROGRESS]?: Progress };
 export const reflector = new Reflector();
 
 const isLate = (limit: NestLimit): boolean => limit.options.afterGuards === true;
@@ -57,12 +66,22 @@ export class Limits implements CanActivate, NestInterceptor {
   }
 
   canActivate(context: ExecutionContext): true | Promise<true> {
-    const request = carrierOf(context);
-    // The module and each decorator add a guard. The first to run checks all limits.
-    if (request[WAITING] !== undefined) return true;
+    const { byDefault } = this;
     const route = routeOf(context);
-    if (route.levels.length > 0) return this.#check(this.#cachedSteps(route, context), request, context);
-    return this.byDefault === undefined || this.byDefault.options.afterGuards || enforce(this.byDefault, context);
+    if (route.levels.length === 0) return byDefault === undefined || isLate(byDefault) || enforce(byDefault, context);
+    // Each module and each decorator adds a guard. The first to run checks the decorators' limits.
+    const progress = progressOf(route, context);
+    if (progress === undefined) return this.#start(route, context);
+    if (byDefault === undefined || progress.replacingModules === undefined) return true;
+    return check([{ limit: byDefault, replacedBy: progress.replacingModules }], progress.waiting, context);
+  }
+
+  #start(route: Route, context: ExecutionContext): Promise<true> {
+    const steps = this.#cachedSteps(route, context);
+    const replacingModules = steps.find(({ limit }) => limit === this.byDefault)?.replacedBy;
+    const waiting: Step[] = [];
+    carrierOf(context)[PROGRESS] = { route, replacingModules, waiting };
+    return check(steps, waiting, context);
   }
 
   #cachedSteps({ levels, steps }: Route, context: ExecutionContext): Step[] {
@@ -71,24 +90,6 @@ export class Limits implements CanActivate, NestInterceptor {
     const byMethod = steps.get(named) ?? new Map<string, Step[]>();
     if (!byMethod.has(method)) steps.set(named, byMethod.set(method, this.#stepsOf(levels, named, context)));
     return byMethod.get(method) as Step[];
-  }
-
-  async #check(steps: readonly Step[], request: Carrier, context: ExecutionContext): Promise<true> {
-    const waiting: Step[] = [];
-    request[WAITING] = waiting;
-    for (const step of steps) {
-      const { limit, replacedBy } = step;
-      if (context.getType() !== "http" || !(isLate(limit) || replacedBy.some(isLate))) {
-        if (!isReplaced(step, request)) await enforce(limit, context);
-        continue;
-      }
-      waiting.push(step);
-      const leavesGuardsOpen = !isLate(limit) && replacedBy.every((own) => isLate(own) || isConcurrency(own, request));
-      if (!leavesGuardsOpen) continue;
-      const checked = limitUnreached(limit, replacedBy, context, () => waiting.length === 0);
-      if (isPromise(checked)) await checked;
-    }
-    return true;
   }
 
   /** The limits of the first level replace those of the further levels, unless all are dry runs or for other methods. */
@@ -111,18 +112,42 @@ export class Limits implements CanActivate, NestInterceptor {
   }
 
   async intercept(...[context, next]: Parameters<NestInterceptor["intercept"]>) {
-    const request = carrierOf(context);
     const byDefault = this.byDefault?.options.afterGuards ? [{ limit: this.byDefault, replacedBy: [] }] : [];
-    for (const step of request[WAITING]?.splice(0) ?? byDefault) {
-      if (!isReplaced(step, request)) await enforce(step.limit, context);
+    for (const step of progressOf(routeOf(context), context)?.waiting.splice(0) ?? byDefault) {
+      if (replacementsOf(step, context).length === 0) await enforce(step.limit, context);
     }
     return next.handle();
   }
 }
 
-/** A concurrency limit replaces no rate limit. Call this after the nearer limits, whose plan functions may return one. */
-function isReplaced({ limit, replacedBy }: Step, request: object): boolean {
-  return replacedBy.some((own) => !isConcurrency(own, request) || isConcurrency(limit, request));
+/** Checks the limits that are not replaced, or adds them to `waiting` if that has to happen after the guards. */
+async function check(steps: readonly Step[], waiting: Step[], context: ExecutionContext): Promise<true> {
+  for (const step of steps) {
+    const { limit } = step;
+    const replacements = replacementsOf(step, context);
+    if (context.getType() !== "http" || !(isLate(limit) || replacements.some(isLate))) {
+      if (replacements.length === 0) await enforce(limit, context);
+      continue;
+    }
+    waiting.push(step);
+    const leavesGuardsOpen = !isLate(limit) && replacements.every(isLate);
+    if (!leavesGuardsOpen) continue;
+    const checked = limitUnreached(limit, replacements, context, () => waiting.length === 0);
+    if (isPromise(checked)) await checked;
+  }
+  return true;
+}
+
+/** A concurrency limit replaces no rate limit. A plan function is known to be one only after it has run. */
+function replacementsOf({ limit, replacedBy }: Step, context: ExecutionContext): NestLimit[] {
+  const request = carrierOf(context);
+  return replacedBy.filter((own) => !isConcurrency(own, request) || isConcurrency(limit, request));
+}
+
+/** A handler on Express can pass its request on to another route, which starts afresh. */
+function progressOf(route: Route, context: ExecutionContext): Progress | undefined {
+  const progress = carrierOf(context)[PROGRESS];
+  return progress?.route === route ? progress : undefined;
 }
 
 function routeOf(context: ExecutionContext): Route {

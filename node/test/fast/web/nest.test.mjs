@@ -1,5 +1,5 @@
 // What only Nest has: the module and its decorators. web-recipes.test.mjs has their usual use.
-import { Catch, Controller, Get, HttpException, Module, UseGuards } from "@nestjs/common";
+import { Catch, Controller, Get, HttpException, Module, Next, UseGuards } from "@nestjs/common";
 import { APP_FILTER, NestFactory } from "@nestjs/core";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import assert from "node:assert/strict";
@@ -118,6 +118,40 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
       a: [RateLimit(jobs)], b: [RateLimit(() => jobs)], c: [RateLimit(jobs, { afterGuards: true })], d: [RateLimit(jobs), SkipRateLimit()],
     })],
   }, { a: [200, 429], b: [200, 429], c: [200, 429], d: [200, 200] });
+
+  each("a concurrency limit with afterGuards leaves the module's limit before the guards", {
+    imports: [RateLimitModule.forRoot(ONE)], controllers: [controller({ a: [LoggedIn(), RateLimit(jobs, { afterGuards: true })], b: [] })],
+  }, { a: [403, 429], b: [429] });
+
+  for (const afterGuards of [false, true]) {
+    each(`a second module's limit applies wherever the first one's does, with afterGuards: ${afterGuards}`, {
+      imports: [
+        RateLimitModule.forRoot("sliding 9/day", { name: "first" }),
+        RateLimitModule.forRoot(ONE, { name: "second", perRoute: true, afterGuards }),
+      ],
+      controllers: [controller({
+        plain: [], jobs: [RateLimit(jobs)], post: [RateLimit(TWO, { methods: ["POST"] })], again: [SkipRateLimit(false)],
+        own: [RateLimit(TWO)], plan: [RateLimit(() => TWO)], free: [SkipRateLimit()], late: late(),
+      })],
+    }, {
+      plain: [200, 429], jobs: [200, 429], post: [200, 429], again: [200, 429], own: [200, 200, 429], plan: [200, 200, 429],
+      free: [200, 200], "late?user=ada": [200, 200], late: [403, afterGuards ? 403 : 429],
+    });
+  }
+
+  if (name === "Express") {
+    class Passing {
+      pass(next) {
+        next();
+      }
+    }
+    Next()(Passing.prototype, "pass", 0);
+    Reflect.decorate([Get(":any"), SkipRateLimit()], Passing.prototype, "pass", Object.getOwnPropertyDescriptor(Passing.prototype, "pass"));
+    each("a route keeps its limit if an exempt handler has passed the request on", {
+      imports: [RateLimitModule.forRoot(ONE)],
+      controllers: [Reflect.decorate([Controller()], Passing), controller({ a: [], b: [RateLimit(TWO)] })],
+    }, { a: [200, 429], b: [200, 200, 429] });
+  }
 
   each("SkipRateLimit honors its argument", {
     imports: [RateLimitModule.forRoot(ONE, { perRoute: true })],
