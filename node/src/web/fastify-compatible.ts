@@ -32,6 +32,8 @@ export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn):
   const { global: isGlobal = true, ...options } = given;
   warnOfUnsupported(options, warn);
   const plugin: WindowedLimit = { max: 1000, timeWindow: 60_000, hook: "onRequest", ...pick(options, SUPPORTED) };
+  // `store: process.env.REDIS_URL` may be undefined, and the store's options are valid beside it.
+  if ("store" in options) Object.assign(plugin, { store: options.store });
   const depth = (app[WINDOWED] ?? 0) + 1;
   app[WINDOWED] = depth;
   const defaults = { ...app[LIMITED], ...plugin };
@@ -52,7 +54,7 @@ export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn):
       nearest,
       isInnermost ? name : `${name} ${depth}`,
     );
-    return globalHook ? [hook, unlessReplaced(globalHook, hook)] : [hook];
+    return globalHook ? [hook, unlessReplaced(globalHook, hook, name)] : [hook];
   }
 
   limitRoutes(app, warn, hooksOf);
@@ -90,12 +92,8 @@ function merged(plugin: WindowedLimit, route: Partial<FastifyLimit>): FastifyOpt
   if (route.limit === undefined && !("windowMs" in route)) names.push(...OF_THE_WINDOW);
   // A plan function may return a limiter too.
   if (!isLimiter(route.limit) && typeof route.limit !== "function") names.push(...OF_THE_LIMITER);
-  if (Object.keys(pick(route, OF_THE_KEY)).length === 0) names.push(...OF_THE_KEY);
-  // The subnet applies only to the default key, so it must not replace the plugin's own.
-  const pluginKey = pick(plugin, ["key", "keyGenerator"]);
-  if (route.key === undefined && route.keyGenerator === undefined && Object.keys(pluginKey).length > 0) {
-    return { ...route, ...pick(plugin, names), ...pick(route), ...pluginKey, ipv6Subnet: undefined };
-  }
+  // A route's `ipv6Subnet` applies only to the default key, so it does not replace the plugin's.
+  if (route.key === undefined && route.keyGenerator === undefined) names.push(...OF_THE_KEY);
   return { ...route, ...pick(plugin, names), ...pick(route) };
 }
 
@@ -115,14 +113,20 @@ function sharingMissingKeys(options: FastifyOptions): object {
 }
 
 /** A dry run, a limit for other methods and a concurrency limit leave the plugin's limit in place. */
-function unlessReplaced(globalHook: Hook, { name, limit }: LimitHook): Hook {
+function unlessReplaced(globalHook: Hook, { name, limit }: LimitHook, route: string): Hook {
   const { dryRun } = limit.options;
   // What a plan function returns is known only after its hook.
   const waits = !dryRun && typeof limit.source === "function" && HOOKS.indexOf(name) > HOOKS.indexOf(globalHook.name);
   return {
     name: waits ? name : globalHook.name,
     run(request, reply, done) {
-      if (dryRun || !limit.appliesTo(request) || isConcurrency(limit, request)) globalHook.run(request, reply, done);
+      const limitsConcurrency = isConcurrency(limit, request);
+      if (limitsConcurrency && waits) {
+        const effect = `the plugin's limit does not count the requests to ${route} that end before ${name}`;
+        const instead = `Give the route hook: "${globalHook.name}", or a concurrency limit without a function`;
+        limit.warn("not_attached", `${effect}. ${instead}`);
+      }
+      if (dryRun || !limit.appliesTo(request) || limitsConcurrency) globalHook.run(request, reply, done);
       else done();
     },
   };

@@ -188,8 +188,27 @@ test("a plugin whose max or timeWindow takes the key still starts, and warns", a
   }
 });
 
-test("a route with only ipv6Subnet keeps the plugin's key", async () => {
+test("a plugin with max takes the options of a store that is undefined", async () => {
+  const app = await Fastify().register(rateLimit, { max: 1, clock: () => 0, store: undefined, onStoreError: "deny" });
+  app.get("/", hello).get("/own", limited(ONE), hello);
+  assert.deepEqual(await statuses(app, "/", "/", "/own", "/own"), [200, 429, 200, 429]);
+  expectWarnings();
+});
+
+test("a concurrency plan in a later hook warns that it delays the plugin's max", async () => {
+  const app = await Fastify().register(rateLimit, { max: 1, clock: () => 0 });
+  const jobs = concurrency(5);
+  app.get("/rate", limited({ limit: () => "2/day", hook: "preHandler" }), hello);
+  app.get("/jobs", limited({ limit: () => jobs, hook: "preHandler" }), hello);
+  assert.deepEqual(await statuses(app, "/rate", "/rate"), [200, 200]);
+  expectWarnings();
+  assert.deepEqual(await statuses(app, "/jobs", "/jobs"), [200, 429]);
+  expectWarnings(/^not_attached: .*GET \/jobs.*before preHandler.*hook: "onRequest"/);
+});
+
+test("a route with only ipv6Subnet keeps the plugin's key, and warns", async () => {
   const app = await Fastify().register(rateLimit, { max: 1, clock: () => 0, keyGenerator: () => "ada" });
   app.get("/", limited({ max: 1, ipv6Subnet: 48 }), hello);
   assert.deepEqual(await statuses(app, "/", { url: "/", remoteAddress: "192.0.2.2" }), [200, 429]);
+  expectWarnings(/^ignored_option: ipv6Subnet /);
 });
