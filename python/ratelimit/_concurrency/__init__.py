@@ -249,6 +249,7 @@ class Concurrency:
         return self._lease(self, await finish_in_loop(self._places.acquire(key, timeout), self._wide))
 
     async def _aacquire_for_request(self, key: Key) -> Lease:
+        """For async middleware: does not wait for a place, but may repeat a denied check once."""
         return self._lease(self, await finish_in_loop(self._places.acquire_for_request(key), self._wide))
 
     def _size(self) -> None:
