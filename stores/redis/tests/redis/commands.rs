@@ -67,17 +67,17 @@ async fn a_backlog_stays_in_the_process_and_is_not_sent_after_its_time() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&server.url(), "backlog", "1/360d");
     server.signal("STOP");
-    let start = |key: u32| {
-        let times = Times { at_ms: None, deadline_ms: 1000, send_until_ms: now_ms() + 900 };
+    // With this deadline the connection is not replaced, which would make room.
+    let start = |key: u32, send_until_ms| {
+        let times = Times { at_ms: None, deadline_ms: 60_000, send_until_ms };
         counts.apply(Operation::Decide { key: key.to_string().as_key(), cost: 1, take: true }, times)
     };
-    let answers: Vec<_> = (0..10_000).map(start).collect();
-    assert_eq!(timeout(Duration::from_secs(20), start(10_000)).await, Ok(Err(StoreError::not_sent())));
+    let backlog: Vec<_> = (0..10_000).map(|key| start(key, u64::MAX)).collect();
+    let last = start(10_000, now_ms() + 900);
+    assert_eq!(timeout(Duration::from_secs(30), last).await, Ok(Err(StoreError::not_sent())));
     server.signal("CONT");
-    let answers = join_all(answers).await;
-    let sent = answers.iter().filter(|answer| **answer != Err(StoreError::not_sent())).count();
-    assert!(sent < 8000, "{sent}");
-    assert_eq!(server.number("db0:keys="), sent as u64);
+    assert!(join_all(backlog).await.iter().all(Result::is_ok));
+    assert_eq!(server.number("db0:keys="), 10_000);
 }
 
 #[tokio::test]
