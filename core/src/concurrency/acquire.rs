@@ -194,12 +194,10 @@ impl Acquire {
             return timeout_ms;
         }
         // In memory a release wakes the waiters of its key. Room for another key, and an expiry, wake nobody.
-        let next_try_ms = if places.grants != Grants::None || self.denial.kind == Kind::Saturated {
-            Some(until_ms.saturating_sub(places.steady_ms()))
-        } else {
-            let expiry_ms = places.ledger.reserved.next_expiry_ms();
-            expiry_ms.and_then(|expiry_ms| places.timer_ms(expiry_ms.saturating_sub(places.now_ms())))
-        };
-        sooner(next_try_ms, timeout_ms)
+        let must_poll = places.grants != Grants::None || self.denial.kind == Kind::Saturated;
+        let pause_ms = must_poll.then(|| until_ms.saturating_sub(places.steady_ms()));
+        let expires_ms = places.ledger.reserved.next_expiry_ms();
+        let expiry_ms = expires_ms.and_then(|expires_ms| places.timer_ms(expires_ms.saturating_sub(places.now_ms())));
+        sooner(sooner(pause_ms, expiry_ms), timeout_ms)
     }
 }
