@@ -5,6 +5,7 @@ import { get } from "node:http";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import Redis from "ioredis";
+import { concurrency } from "ratelimit-rs/concurrency";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
@@ -26,6 +27,7 @@ const program = (store) => `
   const jobsOf = ({ url }) => limits[url.endsWith("?long") ? 1 : 0];
   const limited = rateLimit(jobsOf, { key: () => "a" });
   const pull = (controller) => scheduler.wait(20).then(() => controller.enqueue(new Uint8Array(4096)));
+  const reject = ({ message }) => new Response(message, { status: 500 });
   let isWorking = false;
   const routes = {
     "/": limited(() => new Response("hello")),
@@ -39,6 +41,9 @@ const program = (store) => `
     "/finish": () => Response.json((isWorking = false)),
     "/count": async (request) => Response.json(await jobsOf(request).inFlight("a")),
     "/abandon": async (request) => Response.json((await jobsOf(request).hold("a")).decision.allowed),
+    "/hold": async (request) => Response.json((await (await jobsOf(request).hold("a")).release()) ?? 1),
+    "/reserve": (request) => jobsOf(request).reserve("a", { id: "ü" }).then(({ allowed }) => Response.json(allowed), reject),
+    "/release": (request) => jobsOf(request).release("a", { id: "ü" }).then((result) => Response.json(result), reject),
     "/wait": (request) => jobsOf(request).run("a", () => scheduler.wait(20).then(() => Response.json(1)), { timeoutMs: 30_000 }),
   };
   export default { fetch: (request) => routes[new URL(request.url).pathname](request) };`;
@@ -58,10 +63,36 @@ async function start(context, store, settings) {
   };
 }
 
+/** The script's argument starts with the letter of its operation, which is D for a drop. */
+const isRelease = (command) => command.at(-1).startsWith("D ");
+
+/** Starts a worker over a Redis server. `isLost` picks the commands that fail before they reach it. */
+async function startOverRedis(context, isLost = () => false) {
+  const { url, server } = await startRedis();
+  const client = new Redis(url);
+  context.after(() => {
+    client.disconnect();
+    server.kill("SIGKILL");
+  });
+  const REDIS = async (request) => {
+    const command = await request.json();
+    if (isLost(command)) return new Response(JSON.stringify({ error: "lost" }));
+    const reply = await client.call(...command).then(
+      (result) => ({ result }),
+      ({ message }) => ({ error: message }),
+    );
+    return new Response(JSON.stringify(reply));
+  };
+  const worker = await start(context, "redisThrough(send)", { serviceBindings: { REDIS } });
+  const origin = concurrency(1, { name: "jobs", store: url, leaseMs: 3_600_000, deadlineMs: 60_000 });
+  return { ...worker, client, server, origin };
+}
+
+const durableObjects = { LIMITS: { className: "RateLimitStore", useSQLite: true } };
+
 describe("a worker", { concurrency: true }, () => {
   for (const store of ["undefined", "env.LIMITS"]) {
     test(`renews and releases in the store ${store}`, async (context) => {
-      const durableObjects = { LIMITS: { className: "RateLimitStore", useSQLite: true } };
       const { json, open, respond, holds } = await start(context, store, { durableObjects });
       // Only a release can free a long lease.
       assert.deepEqual(await Promise.all([1, 2, 3].map(() => json("/wait?long"))), [1, 1, 1]);
@@ -84,20 +115,7 @@ describe("a worker", { concurrency: true }, () => {
   }
 
   test("counts its own live leases while Redis is stopped", async (context) => {
-    const { url, server } = await startRedis();
-    const client = new Redis(url);
-    context.after(() => {
-      client.disconnect();
-      server.kill("SIGKILL");
-    });
-    const REDIS = async (request) => {
-      const reply = await client.call(...(await request.json())).then(
-        (result) => ({ result }),
-        ({ message }) => ({ error: message }),
-      );
-      return new Response(JSON.stringify(reply));
-    };
-    const { json, respond, holds } = await start(context, "redisThrough(send)", { serviceBindings: { REDIS } });
+    const { json, respond, holds, client, server } = await startOverRedis(context);
     const stream = await respond("/stream?long");
     await until(
       () => client.dbsize(),
@@ -111,6 +129,43 @@ describe("a worker", { concurrency: true }, () => {
     await holds(0);
     server.kill("SIGCONT");
     assert.equal(await json("/wait"), 1);
+  });
+
+  for (const path of ["/", "/wait", "/hold"]) {
+    test(`resends a lost release after its response to ${path}`, async (context) => {
+      let releases = 0;
+      const { respond, origin } = await startOverRedis(context, (command) => isRelease(command) && ++releases <= 2);
+      assert.equal((await respond(`${path}?long`)).statusCode, 200);
+      await until(
+        () => releases,
+        (count) => count > 2,
+      );
+      await origin.run("a", () => {}, { timeoutMs: 60_000 });
+    });
+  }
+
+  test("shares its reservations with an origin server", async (context) => {
+    const { json, origin } = await startOverRedis(context);
+    await until(() => json("/reserve?long"), Boolean);
+    await assert.rejects(origin.hold("a"), { name: "RateLimited" });
+    await origin.release("a", { id: "ü" });
+    assert.equal(await origin.inFlight("a"), 0);
+    await origin.reserve("a", { id: "ü" });
+    await until(() => json("/release?long"), Boolean);
+    assert.equal(await origin.inFlight("a"), 0);
+  });
+
+  test("keeps a reservation in memory beyond its request", async (context) => {
+    const { json, respond } = await start(context, "undefined");
+    assert.equal(await json("/reserve?long"), true);
+    assert.deepEqual([(await respond("/?long")).statusCode, await json("/count?long")], [429, 1]);
+    assert.equal(await json("/release?long"), true);
+    assert.equal((await respond("/?long")).statusCode, 200);
+  });
+
+  test("rejects reservations in Durable Objects", async (context) => {
+    const { json } = await start(context, "env.LIMITS", { durableObjects });
+    for (const path of ["/reserve", "/release"]) await assert.rejects(json(path), /store has no lease IDs/);
   });
 
   test("without a concurrency limit has none of its code", async () => {
