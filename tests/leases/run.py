@@ -3,8 +3,11 @@
 A worker takes `URL PLACES LEASE_MS`, prints `ready`, and then loops: it acquires a place, prints `running`, reads a
 line and releases. It exits at the end of its input. So this process knows which jobs run without comparing clocks.
 Workers fail closed, because the local fallback may exceed the limit if a busy machine delays the store.
+
+In stores with lease IDs, Python and Node.js then renew and release each other's reservations.
 """
 
+import json
 import os
 import random
 import select
@@ -91,6 +94,24 @@ def run_long_jobs_then_take_turns(workers: list[Worker]) -> None:
     watch(workers, "every worker gets a place", lambda: all(worker.has_run for worker in workers), ends_jobs=True)
 
 
+def hand_over(url: str) -> None:
+    # The last one is a lone surrogate, which has no UTF-8.
+    ids, key, lease_ms = ["run-1", "", "é\0🙂", "\ud800"], ("team", 7), 3_600_000
+    runs = ratelimit.Concurrency(len(ids), name="runs", store=url, lease_ms=lease_ms, deadline_ms=60_000)
+
+    def in_node(method: str, given: list[str]) -> object:
+        command = ["node", f"{HERE}/reservations.mjs", url, str(len(ids)), str(lease_ms), method, json.dumps(given)]
+        return json.loads(subprocess.run(command, cwd=NPM_PROJECT, stdout=PIPE, check=True, timeout=120).stdout)
+
+    assert all(runs.reserve(key, id=each) for each in ids)
+    assert in_node("reserve", [*ids, "another"]) == [True] * len(ids) + [False]
+    assert in_node("release", ids) == [True] * len(ids)
+    assert runs.in_flight(key) == 0
+
+    assert in_node("reserve", ids) == [True] * len(ids)
+    assert [runs.release(key, id=each) and runs.in_flight(key) for each in ids] == [3, 2, 1, 0]
+
+
 def share(store: str) -> None:
     with ExitStack() as stack:
         url = STORES[store](stack)
@@ -111,6 +132,8 @@ def share(store: str) -> None:
         # Without a timeout, so a place that was left to expire fails the test.
         for _ in range(PLACES):
             stack.enter_context(jobs.hold("ada"))
+        if store != "file":
+            hand_over(url)
     print(f"{store}: ok", flush=True)
 
 
