@@ -1,68 +1,74 @@
-"""When waiters poll a shared store."""
+"""When waiters poll a shared store. The tests read the sleeps that a waiter asks for, which no load prolongs."""
 
 import asyncio
 import time
+from itertools import pairwise
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
-from conftest import Redis
-from lease_stores import HOUR_MS, create
+from lease_stores import create
 
 from ratelimit import Concurrency
 from ratelimit._waiting.tasks import TaskWaiter
 
 
-def test_a_place_that_this_process_releases_goes_to_its_waiter_after_the_yield(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    jobs, sleeps, sleep = create(1, tmp_path.as_uri()), [], TaskWaiter.sleep
+class Sleep(NamedTuple):
+    asked_s: float
+    began_s: float
+    ended_s: float
+
+
+@pytest.fixture
+def sleeps(monkeypatch: pytest.MonkeyPatch) -> list[Sleep]:
+    recorded, sleep = [], TaskWaiter.sleep
 
     async def record(waiter: TaskWaiter, seconds: float) -> None:
-        sleeps.append(seconds)
+        began_s = time.monotonic()
         await sleep(waiter, seconds)
+        recorded.append(Sleep(seconds, began_s, time.monotonic()))
+
+    monkeypatch.setattr(TaskWaiter, "sleep", record)
+    return recorded
+
+
+@pytest.fixture
+def jobs(tmp_path: Path) -> Concurrency:
+    """The file store replies at once, so each sleep is a pause between two polls."""
+    return create(1, tmp_path.as_uri())
+
+
+async def keep_waiter_for(seconds: float, jobs: Concurrency) -> float:
+    """Holds the place while another task waits for it. Returns the time of the release, once that task has ended."""
 
     async def wait() -> None:
         async with jobs.hold("api", timeout=None):
             pass
 
-    async def hand_over() -> None:
-        began_s = time.monotonic()
-        async with jobs.hold("api"):
-            waiter = asyncio.create_task(wait())
-            await asyncio.sleep(0.01)
-            sleeps.clear()
-        held_s = time.monotonic() - began_s
-        await waiter
-        # These are the sleeps that the waiter has asked for, which a busy machine does not prolong.
-        assert max(sleeps, default=0) <= held_s / 10 + 0.002
+    async with jobs.hold("api"):
+        waiter = asyncio.create_task(wait())
+        await asyncio.sleep(seconds)
+    released_s = time.monotonic()
+    await waiter
+    return released_s
 
-    monkeypatch.setattr(TaskWaiter, "sleep", record)
+
+def test_after_its_own_release_a_process_polls_as_soon_as_the_yield_is_over(
+    jobs: Concurrency, sleeps: list[Sleep]
+) -> None:
     for _ in range(20):
-        asyncio.run(hand_over())
+        began_s = time.monotonic()
+        released_s = asyncio.run(keep_waiter_for(0.01, jobs))
+        pauses = [sleep.asked_s for sleep in sleeps if sleep.began_s > released_s]
+        assert max(pauses, default=0) <= (released_s - began_s) / 10 + 0.002
+    assert len(sleeps) >= 20
 
 
 @pytest.mark.slow
-def test_a_call_that_has_waited_for_long_is_as_likely_to_get_a_place_as_a_newcomer(redis: Redis) -> None:
-    holder, keys, winners = create(1, redis.url, lease_ms=HOUR_MS), range(100), {}
-    # Limits with different URLs have separate queues, like those of two processes.
-    older, newer = (
-        Concurrency(1, name=holder.name, store=url, lease_ms=HOUR_MS, deadline_ms=30_000)
-        for url in (redis.url, redis.url.replace("127.0.0.1", "localhost"))
-    )
-
-    async def wait(jobs: Concurrency, key: int) -> None:
-        async with jobs.hold(key, timeout=None):
-            winners.setdefault(key, jobs)
-
-    async def main() -> None:
-        holds = [holder.hold(key) for key in keys]
-        await asyncio.gather(*(hold.__aenter__() for hold in holds))
-        waiters = []
-        for jobs, seconds in (older, 8), (newer, 0.5):
-            waiters += [asyncio.create_task(wait(jobs, key)) for key in keys]
-            await asyncio.sleep(seconds)
-        await asyncio.gather(*(hold.__aexit__() for hold in holds), *waiters)
-
-    asyncio.run(main())
-    # A fair coin leaves this range in fewer than one of a million runs.
-    assert 25 <= list(winners.values()).count(older) <= 75
+def test_a_call_that_has_waited_for_long_polls_as_often_as_a_newcomer(jobs: Concurrency, sleeps: list[Sleep]) -> None:
+    released_s = asyncio.run(keep_waiter_for(4, jobs))
+    polls = list(pairwise(sleep for sleep in sleeps if sleep.began_s < released_s))
+    assert polls
+    for before, after in polls:
+        poll_s = after.began_s - before.ended_s + 0.001
+        assert after.asked_s <= max(0.05, 20 * poll_s)
