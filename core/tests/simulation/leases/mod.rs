@@ -73,8 +73,8 @@ fn all_leases_share_one_timer() {
 }
 
 #[test]
-fn many_postponed_releases_poll_less_often() {
-    for (leases, pause_ms) in [(1, 100), (1_000, 200)] {
+fn postponed_releases_share_one_timer() {
+    for leases in [1, 1_000] {
         let (mut world, health) = (World::new(0, 1, false), Arc::<Health>::default());
         world.processes[0] = world.new_process(Link { health: Some(Arc::clone(&health)), ..Link::default() });
         world.orphans_until_ms = u64::MAX;
@@ -83,20 +83,24 @@ fn many_postponed_releases_poll_less_often() {
         (0..5).for_each(|_| health.failed(world.clock.now_ms(), &"down"));
         world.processes[0].holders.clear();
         world.run_for(20);
-        assert_eq!(world.processes[0].link.lock().unwrap().sleeps_ms.last(), Some(&pause_ms));
+        // The probe has two: its deadline and its pause.
+        assert_eq!(world.processes[0].link.lock().unwrap().sleeps_ms.len(), 3);
     }
 }
 
 #[test]
-fn only_the_first_waiter_polls_and_its_pause_grows() {
+fn only_the_first_waiter_polls_and_its_pause_does_not_grow() {
     let mut world = World::new(0, 2, false);
     world.acquire(1, 1, 0, 60_000);
     world.tick();
     (0..20).for_each(|_| world.acquire(0, 1, 60_000, 0));
-    world.run_for(5_000);
-    let before = sent(&world);
-    world.run_for(10_000);
-    assert!((20..60).contains(&(sent(&world) - before)));
+    // A round trip takes 20 ms, so the mean pause is 200 ms.
+    world.run_for(100);
+    for _ in 0..3 {
+        let before = sent(&world);
+        world.run_for(15_000);
+        assert!((55..85).contains(&(sent(&world) - before)), "{}", sent(&world) - before);
+    }
 }
 
 #[test]
