@@ -1,0 +1,89 @@
+//! What a process has done with each lease ID, and the rule for the times of its renewals.
+
+use crate::leases::link::{Command, Event, Purpose};
+use crate::leases::network::request_number;
+use crate::leases::world::{TICK_MS, World};
+use ratelimit_core::Decision;
+use ratelimit_core::driver::{LeaseId, Reply};
+use std::collections::BTreeMap;
+
+#[derive(Default)]
+pub(in crate::leases) struct Ids {
+    pub(super) traces: BTreeMap<LeaseId, Trace>,
+    /// The ID of each attempt, by the number of its request.
+    attempts: BTreeMap<u64, LeaseId>,
+    /// The renewals of this tick, each with the granted put before it and when that grant was read.
+    renewals: Vec<(Command, u64)>,
+}
+
+pub(super) struct Trace {
+    pub(super) origin: Origin,
+    /// When its last put was sent.
+    pub(super) put_ms: u64,
+    /// When a lease or a call last had a use for its grant.
+    pub(super) needed_ms: u64,
+    pub(super) is_released: bool,
+    /// Its last put if that was granted, and when the process read the grant.
+    granted: Option<(Command, u64)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Origin {
+    /// An attempt that has not become a lease.
+    Attempt,
+    Lease,
+    /// A degraded lease, which the store first saw in a renewal.
+    Fallback,
+}
+
+impl Ids {
+    pub(in crate::leases) fn observe(&mut self, event: &Event, now_ms: u64) {
+        let (Event::Sent(command) | Event::Read(command, _)) = event;
+        let Some(id) = command.id().filter(|_| command.purpose != Purpose::Reservation) else { return };
+        let origin = if command.purpose == Purpose::Attempt { Origin::Attempt } else { Origin::Fallback };
+        let is_new = !self.traces.contains_key(&id);
+        let new = Trace { origin, put_ms: 0, needed_ms: now_ms, is_released: false, granted: None };
+        let trace = self.traces.entry(id).or_insert(new);
+        match (event, command.purpose) {
+            (Event::Sent(_), Purpose::Attempt) => {
+                assert!(is_new, "an attempt reuses an ID at {now_ms}");
+                self.attempts.insert(command.number, id);
+                trace.put_ms = now_ms;
+            }
+            (Event::Sent(_), Purpose::Renewal) => {
+                assert!(!trace.is_released, "a released lease is renewed at {now_ms}");
+                self.renewals.extend(trace.granted.take());
+                trace.put_ms = now_ms;
+            }
+            (Event::Sent(_), _) => {
+                assert!(!is_new, "an ID is released although its put was never sent, at {now_ms}");
+                trace.is_released = true;
+            }
+            (Event::Read(_, Ok(Reply::Decision(decision))), _) if decision.is_allowed() => {
+                trace.granted = Some((*command, now_ms));
+            }
+            (Event::Read(..), _) => {}
+        }
+    }
+
+    /// Returns the trace of a lease that the store has granted.
+    pub(super) fn of_lease(&mut self, grant: &Decision) -> &mut Trace {
+        self.traces.get_mut(&self.attempts[&request_number(grant)]).unwrap()
+    }
+}
+
+impl World {
+    /// A slow reply must not delay the next renewal, because the grant may be as old as its request.
+    pub(super) fn check_renewal_times(&mut self) {
+        let now_ms = self.clock.now_ms();
+        for process in &mut self.processes {
+            for (granted, read_ms) in process.ids.renewals.drain(..) {
+                let due_ms = granted.sent_ms + self.setup.lease_ms / 3;
+                let is_excused =
+                    process.trouble.stall_ends_ms >= due_ms || process.trouble.has_failed_since(granted.sent_ms);
+                assert!(is_excused || now_ms <= due_ms.max(read_ms) + TICK_MS, "a renewal is late at {now_ms}");
+                assert!(is_excused || now_ms >= due_ms, "a renewal is early at {now_ms}");
+            }
+        }
+    }
+}

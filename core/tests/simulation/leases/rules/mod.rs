@@ -1,0 +1,21 @@
+//! The invariants. Each is an assertion, checked after a tick, after a poll, or when a call ends.
+
+pub(super) mod calls;
+mod counts;
+pub(super) mod ids;
+mod releases;
+pub(super) mod reservations;
+mod results;
+
+use super::world::World;
+
+impl World {
+    pub(super) fn check_rules(&mut self) {
+        let used = self.used();
+        self.check_counts(used);
+        self.check_callers(used);
+        self.check_renewal_times();
+        self.check_release_calls();
+        self.check_released_places();
+    }
+}

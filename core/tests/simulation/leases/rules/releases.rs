@@ -1,0 +1,89 @@
+//! A release finishes promptly, and in a store with IDs its place becomes free, whatever has happened to it.
+
+use super::ids::{Origin, Trace};
+use crate::leases::faults::RECOVERY_MS;
+use crate::leases::process::Process;
+use crate::leases::store::Store;
+use crate::leases::world::{DEADLINE_MS, TICK_MS, World};
+
+/// The longest round trip without a fault.
+const ROUND_TRIP_MS: u64 = 3 * TICK_MS;
+/// How soon after the circuit breaker closes a released place is free.
+const RESEND_MS: u64 = 1_000;
+
+impl World {
+    pub(super) fn check_release_calls(&self) {
+        let now_ms = self.clock.now_ms();
+        for Process { releases, trouble, .. } in &self.processes {
+            for (_, began_ms) in releases {
+                let takes_ms = if *began_ms > trouble.ends_ms { ROUND_TRIP_MS } else { DEADLINE_MS };
+                assert!(now_ms < trouble.stall_ends_ms.max(began_ms + takes_ms), "a release is slow at {now_ms}");
+            }
+        }
+    }
+
+    /// This covers every grant that nothing needs: that of an ended lease, of a cancelled or failed attempt, and one that the
+    /// ledger has rejected.
+    pub(super) fn check_released_places(&mut self) {
+        let now_ms = self.clock.now_ms();
+        for process in self.processes.iter_mut().filter(|process| process.has_ids() && !self.has_unknown_calls) {
+            mark_needed(process, &self.store, now_ms);
+            for (id, grant) in self.store.held() {
+                let Some(trace) = process.ids.traces.get(id) else { continue };
+                // A release is given up after `lease_ms`, and a step of the store's clock can expire a tombstone.
+                let is_given_up = now_ms >= trace.put_ms + self.setup.lease_ms || trace.put_ms <= self.stepped_ms;
+                let is_excused = is_given_up || grant.is_by_duplicate || now_ms <= free_by_ms(process, trace);
+                assert!(is_excused, "a place is not free at {now_ms}: {:?} until {}", trace.origin, trace.needed_ms);
+            }
+        }
+    }
+}
+
+fn free_by_ms(process: &Process, trace: &Trace) -> u64 {
+    let (trouble, at_once_ms) = (&process.trouble, trace.needed_ms + ROUND_TRIP_MS);
+    if trouble.ends_ms == 0 {
+        return at_once_ms;
+    }
+    let resumed_ms = if trace.origin == Origin::Attempt && !process.has_connections() {
+        // It has no renewer, and the store has no timer. So only the reply to another attempt is sure to resend it.
+        trouble.attempted_ms.unwrap_or(u64::MAX)
+    } else {
+        trouble.closed_ms.unwrap_or(trouble.ends_ms + RECOVERY_MS)
+    };
+    if trace.needed_ms > resumed_ms { at_once_ms } else { resumed_ms.saturating_add(RESEND_MS) }
+}
+
+/// Records which IDs a lease or a call still needs.
+fn mark_needed(process: &mut Process, store: &Store, now_ms: u64) {
+    let Process { ids, holders, callers, network, trouble, .. } = process;
+    let mut degraded = 0;
+    for (lease, _) in holders {
+        if lease.decision().degraded {
+            degraded += 1;
+        } else {
+            let trace = ids.of_lease(lease.decision());
+            trace.origin = Origin::Lease;
+            trace.needed_ms = now_ms;
+        }
+    }
+    for id in callers.iter().filter_map(|caller| caller.attempt?.id()) {
+        ids.traces.get_mut(&id).unwrap().needed_ms = now_ms;
+    }
+
+    // A degraded lease does not show its ID, so only their number can be compared.
+    let is_unreleased = |trace: &Trace| trace.origin == Origin::Fallback && !trace.is_released;
+    let unreleased = store.held().filter(|(id, _)| ids.traces.get(id).is_some_and(is_unreleased)).count();
+    // A grant stays in the line until the first waiter has its reply and is polled.
+    let has_line = callers.len() > 1 && now_ms <= network.last_attempt_response_ms.max(trouble.stall_ends_ms);
+    for (id, _) in store.held() {
+        let Some(trace) = ids.traces.get_mut(id).filter(|trace| !trace.is_released) else { continue };
+        let is_needed = match trace.origin {
+            Origin::Attempt => has_line && trace.needed_ms + TICK_MS >= now_ms,
+            Origin::Lease => false,
+            Origin::Fallback => unreleased <= degraded,
+        };
+        if is_needed {
+            trace.needed_ms = now_ms;
+        }
+    }
+}
