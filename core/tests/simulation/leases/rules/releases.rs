@@ -50,7 +50,7 @@ fn free_by_ms(process: &Process, trace: &Trace) -> u64 {
     } else {
         trouble.closed_ms.unwrap_or(trouble.ends_ms + RECOVERY_MS)
     };
-    if trace.needed_ms > resumed_ms { at_once_ms } else { resumed_ms.saturating_add(RESEND_MS) }
+    at_once_ms.max(resumed_ms.saturating_add(RESEND_MS))
 }
 
 /// Records which IDs a lease or a call still needs.
