@@ -37,7 +37,11 @@ impl World {
         assert!(now_ms >= began_ms + kind.timeout_ms(), "a waiter gives up early at {now_ms}");
         assert_eq!((denial.retry_after_ms, denial.timed_out), (Some(1_000), kind.timeout_ms() > 0));
         let is_local = self.is_in_memory() || denial.decided_by == DecidedBy::Local;
-        let is_first = callers[..position].iter().all(|other| other.limit != limit);
+        // A call that does not wait is behind the whole line, even behind calls that came during its attempt.
+        let is_ahead = |(other, caller): (usize, &Caller)| {
+            caller.limit == limit && (other < position || (kind.timeout_ms() == 0 && caller.kind.timeout_ms() > 0))
+        };
+        let is_first = !callers.iter().enumerate().any(is_ahead);
         assert!(
             !(is_local && is_first && self.has_room(index, limit)),
             "a local denial beside a free place at {now_ms}"
