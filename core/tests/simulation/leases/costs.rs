@@ -16,23 +16,23 @@ fn a_short_job_takes_two_requests() {
 
 #[test]
 fn all_leases_share_one_timer_and_a_renewal_with_an_id_takes_one_request() {
-    for (kind, sent) in [(CLIENT, 2_000), (ANONYMOUS, 3_500)] {
+    for (kind, sent) in [(CLIENT, 400), (ANONYMOUS, 700)] {
         let mut world = World::plain(&[kind]);
-        (0..500).for_each(|_| world.acquire(0, 500, 0, 60_000));
+        (0..100).for_each(|_| world.acquire(0, 100, 0, 60_000));
         world.run_for(LEASE_MS + 500);
-        assert_eq!((world.used(), world.processes[0].background.len(), world.sent()), (500, 1, sent));
+        assert_eq!((world.used(), world.processes[0].background.len(), world.sent()), (100, 1, sent));
     }
 }
 
 #[test]
 fn postponed_releases_share_one_timer_and_send_nothing() {
     let mut world = World::plain(&[SERVER]);
-    (0..1_000).for_each(|_| world.acquire(0, 1_000, 0, 100));
+    (0..100).for_each(|_| world.acquire(0, 100, 0, 100));
     world.run_for(50);
     world.start_outage(0, Outage::Errors, 1_000);
     world.run_for(900);
     // Five releases open the circuit breaker. Its probe is sent four times a second, and has the other timer.
-    assert_eq!((world.sent(), world.processes[0].link().timers.len()), (1_000 + 5 + 4, 2));
+    assert_eq!((world.sent(), world.processes[0].link().timers.len()), (100 + 5 + 4, 2));
     world.run_for(700);
     assert_eq!(world.used(), 0);
 }

@@ -8,6 +8,7 @@ use ratelimit_core::driver::{
     Transport,
 };
 use ratelimit_core::{KeyRef, ManualClock, Policy, Records};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -43,7 +44,9 @@ pub(super) struct Command {
     pub(super) purpose: Purpose,
     pub(super) sent_ms: u64,
     /// Its position among the requests of its link.
-    pub(super) number: u64,
+    pub(super) number: usize,
+    /// The number of the first request with its ID, by which the rules know that ID.
+    pub(super) first_number: usize,
 }
 
 impl Command {
@@ -79,7 +82,8 @@ pub(super) struct Link {
     pub(super) spawned: Vec<(Task<()>, u64)>,
     pub(super) timers: Vec<(Sender<()>, u64)>,
     pub(super) events: Vec<Event>,
-    pub(super) sent: u64,
+    pub(super) sent: usize,
+    first_numbers: BTreeMap<LeaseId, usize>,
 }
 
 #[derive(Clone)]
@@ -124,7 +128,12 @@ impl Backend for Remote {
 
     fn send(&self, query: Query<KeyRef<'_>>, _: Times) -> Sent {
         let (mut link, query, sent_ms) = (self.link.lock().unwrap(), query.map(|_| ()), self.clock.now_ms());
-        let command = Command { query, purpose: self.purpose(query, &link), sent_ms, number: link.sent };
+        let number = link.sent;
+        let first_number = match query {
+            Query::Lease { id, .. } => *link.first_numbers.entry(id).or_insert(number),
+            _ => number,
+        };
+        let command = Command { query, purpose: self.purpose(query, &link), sent_ms, number, first_number };
         assert!(self.kind.has_ids || command.id().is_none(), "an ID is sent to a store without IDs");
         link.sent += 1;
         link.events.push(Event::Sent(command));

@@ -30,15 +30,15 @@ struct Delivery {
 }
 
 /// Returns the number of the request that has granted a lease.
-pub(super) fn request_number(grant: &Decision) -> u64 {
-    grant.retry_after_ms.unwrap()
+pub(super) fn request_number(grant: &Decision) -> usize {
+    grant.retry_after_ms.unwrap().try_into().unwrap()
 }
 
 /// The wait of a grant means nothing, and reaches its lease unchanged. So it can tell the rules which ID that lease has.
 fn with_request_number(reply: Reply, command: Command) -> Reply {
     match reply {
         Reply::Decision(mut grant) if grant.is_allowed() => {
-            grant.retry_after_ms = Some(command.number);
+            grant.retry_after_ms = Some(command.number as u64);
             Reply::Decision(grant)
         }
         reply => reply,
@@ -54,9 +54,14 @@ impl Network {
     }
 
     pub(super) fn tick(&mut self, link: &mut Link, store: &mut Store, setup: Setup, random: &mut Random, now_ms: u64) {
-        self.deliver(link, now_ms);
+        if !self.deliveries.is_empty() {
+            self.deliver(link, now_ms);
+        }
         if now_ms >= self.outage_ends_ms {
             link.outage = None;
+        }
+        if link.outbox.is_empty() && self.requests.is_empty() {
+            return;
         }
         for request in link.outbox.drain(..) {
             self.accept(request, link.outage, setup, random, now_ms);

@@ -5,7 +5,6 @@ use ratelimit_core::Records;
 use ratelimit_core::concurrency::wide_policy;
 use ratelimit_core::driver::{LeaseAction, LeaseId, Query, Reply};
 use ratelimit_core::lease_ids::LeaseIds;
-use std::collections::BTreeMap;
 
 pub(super) struct Store {
     pub(super) now_ms: u64,
@@ -13,7 +12,7 @@ pub(super) struct Store {
     wide: Records,
     record: Vec<u8>,
     ids: LeaseIds,
-    grants: BTreeMap<LeaseId, Grant>,
+    grants: Vec<Grant>,
     /// The time of the newest grant. The key's clock does not go back before it.
     granted_ms: u64,
 }
@@ -21,6 +20,8 @@ pub(super) struct Store {
 /// The grant of an ID.
 #[derive(Clone, Copy)]
 pub(super) struct Grant {
+    pub(super) id: LeaseId,
+    pub(super) first_number: usize,
     pub(super) at_ms: u64,
     pub(super) is_reservation: bool,
     /// Whether it exists only because the network has repeated a put.
@@ -35,7 +36,7 @@ impl Store {
             wide: Records::new(&[wide_policy(lease_ms).unwrap()]).unwrap(),
             record: Vec::new(),
             ids: LeaseIds::read(&[], lease_ms).unwrap(),
-            grants: BTreeMap::new(),
+            grants: Vec::new(),
             granted_ms: 0,
         }
     }
@@ -60,18 +61,20 @@ impl Store {
 
     fn update_model(&mut self, command: Command, reply: Reply, is_duplicate: bool) {
         if let Query::Lease { id, action: LeaseAction::Drop | LeaseAction::Bury, .. } = command.query {
-            self.grants.remove(&id);
+            self.grants.retain(|grant| grant.id != id);
         }
         let Reply::Decision(decision) = reply else { return };
         if !decision.is_allowed() || command.purpose == Purpose::Probe {
             return;
         }
         self.granted_ms = decision.at_ms;
-        self.grants.retain(|_, grant| decision.at_ms < grant.at_ms + self.lease_ms);
+        self.grants.retain(|grant| decision.at_ms < grant.at_ms + self.lease_ms);
         if let Some(id) = command.id() {
-            let is_by_duplicate = is_duplicate && self.grants.get(&id).is_none_or(|old| old.is_by_duplicate);
+            let old = self.grants.extract_if(.., |grant| grant.id == id).next();
+            let is_by_duplicate = is_duplicate && old.is_none_or(|old| old.is_by_duplicate);
             let is_reservation = command.purpose == Purpose::Reservation;
-            self.grants.insert(id, Grant { at_ms: decision.at_ms, is_reservation, is_by_duplicate });
+            let (first_number, at_ms) = (command.first_number, decision.at_ms);
+            self.grants.push(Grant { id, first_number, at_ms, is_reservation, is_by_duplicate });
         }
     }
 
@@ -80,8 +83,8 @@ impl Store {
         self.wide.usage_reply(&self.record, 0, self.now_ms, 0).unwrap().cost as usize
     }
 
-    /// Returns the IDs that hold a grant, by the model.
-    pub(super) fn held(&self) -> impl Iterator<Item = (&LeaseId, &Grant)> {
-        self.grants.iter().filter(|(_, grant)| self.now_ms.max(self.granted_ms) < grant.at_ms + self.lease_ms)
+    /// Returns the grants that IDs hold, by the model.
+    pub(super) fn held(&self) -> impl Iterator<Item = &Grant> {
+        self.grants.iter().filter(|grant| self.now_ms.max(self.granted_ms) < grant.at_ms + self.lease_ms)
     }
 }

@@ -96,7 +96,7 @@ impl World {
     }
 
     /// Returns how many requests the first process has sent.
-    pub(super) fn sent(&self) -> u64 {
+    pub(super) fn sent(&self) -> usize {
         self.processes[0].link().sent
     }
 
@@ -127,6 +127,7 @@ impl World {
             let position = self.random.index(callers.len());
             trace(self.clock.now_ms(), index, || format!("cancels call {position}"));
             callers.remove(position);
+            self.processes[index].take_events(self.clock.now_ms());
         }
     }
 
@@ -145,9 +146,11 @@ impl World {
 
     fn run_process(&mut self, index: usize) {
         let (process, now_ms) = (&mut self.processes[index], self.clock.now_ms());
-        process.take_events(now_ms);
         process.network.tick(&mut process.link.lock().unwrap(), &mut self.store, self.setup, &mut self.random, now_ms);
-        if process.has_connections() && process.network.health.skipped(DEADLINE_MS, now_ms).is_none() {
+        if process.has_connections()
+            && process.trouble.closed_ms.is_none()
+            && process.network.health.skipped(DEADLINE_MS, now_ms).is_none()
+        {
             process.trouble.close_breaker(now_ms);
         }
         if now_ms < process.trouble.stall_ends_ms {
@@ -160,7 +163,9 @@ impl World {
             }
         }
         process.run_background(now_ms);
-        self.run_reservation_calls(index);
+        if !process.reservation_calls.is_empty() {
+            self.run_reservation_calls(index);
+        }
         let mut position = 0;
         while position < self.processes[index].callers.len() {
             let is_due = self.processes[index].callers[position].call.is_due(now_ms);

@@ -22,7 +22,7 @@ impl World {
             assert_eq!(used, held, "the count in memory is wrong at {now_ms}");
             return;
         }
-        let reserved = self.store.held().filter(|(_, grant)| grant.is_reservation).count();
+        let reserved = self.store.held().filter(|grant| grant.is_reservation).count();
         assert!(used >= self.certain_leases() + reserved, "a live lease is not counted at {now_ms}");
         let with_ids = self.store.held().count();
         assert!(used >= with_ids, "an ID has lost its grant at {now_ms}");

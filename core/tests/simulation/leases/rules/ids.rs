@@ -1,22 +1,21 @@
 //! What a process has done with each lease ID, and the rule for the times of its renewals.
 
 use crate::leases::link::{Command, Event, Purpose};
-use crate::leases::network::request_number;
+use crate::leases::store::Grant;
 use crate::leases::world::{TICK_MS, World};
-use ratelimit_core::Decision;
 use ratelimit_core::driver::{LeaseId, Reply};
-use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub(in crate::leases) struct Ids {
-    pub(super) traces: BTreeMap<LeaseId, Trace>,
-    /// The ID of each attempt, by the number of its request.
-    attempts: BTreeMap<u64, LeaseId>,
-    /// The renewals of this tick, each with the granted put before it and when that grant was read.
+    /// By the number of the first request with the ID.
+    traces: Vec<Option<Trace>>,
+    /// For each renewal of this tick, the granted put before it and when that grant was read.
     renewals: Vec<(Command, u64)>,
 }
 
+#[derive(Clone, Copy)]
 pub(super) struct Trace {
+    id: LeaseId,
     pub(super) origin: Origin,
     /// When its last put was sent.
     pub(super) put_ms: u64,
@@ -41,13 +40,13 @@ impl Ids {
         let (Event::Sent(command) | Event::Read(command, _)) = event;
         let Some(id) = command.id().filter(|_| command.purpose != Purpose::Reservation) else { return };
         let origin = if command.purpose == Purpose::Attempt { Origin::Attempt } else { Origin::Fallback };
-        let is_new = !self.traces.contains_key(&id);
-        let new = Trace { origin, put_ms: 0, needed_ms: now_ms, is_released: false, granted: None };
-        let trace = self.traces.entry(id).or_insert(new);
+        let is_new = command.number == command.first_number;
+        let new = Trace { id, origin, put_ms: 0, needed_ms: now_ms, is_released: false, granted: None };
+        self.traces.resize(self.traces.len().max(command.number + 1), None);
+        let trace = self.traces[command.first_number].get_or_insert(new);
         match (event, command.purpose) {
             (Event::Sent(_), Purpose::Attempt) => {
                 assert!(is_new, "an attempt reuses an ID at {now_ms}");
-                self.attempts.insert(command.number, id);
                 trace.put_ms = now_ms;
             }
             (Event::Sent(_), Purpose::Renewal) => {
@@ -66,9 +65,14 @@ impl Ids {
         }
     }
 
-    /// Returns the trace of a lease that the store has granted.
-    pub(super) fn of_lease(&mut self, grant: &Decision) -> &mut Trace {
-        self.traces.get_mut(&self.attempts[&request_number(grant)]).unwrap()
+    /// Returns the trace of the ID that an attempt has introduced.
+    pub(super) fn of_attempt(&mut self, number: usize) -> &mut Trace {
+        self.traces[number].as_mut().unwrap()
+    }
+
+    /// Returns the trace of a grant's ID, if that belongs to this process.
+    pub(super) fn of_grant(&mut self, grant: &Grant) -> Option<&mut Trace> {
+        self.traces.get_mut(grant.first_number)?.as_mut().filter(|trace| trace.id == grant.id)
     }
 }
 

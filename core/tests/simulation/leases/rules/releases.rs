@@ -2,6 +2,7 @@
 
 use super::ids::{Origin, Trace};
 use crate::leases::faults::RECOVERY_MS;
+use crate::leases::network::request_number;
 use crate::leases::process::Process;
 use crate::leases::store::Store;
 use crate::leases::world::{DEADLINE_MS, TICK_MS, World};
@@ -28,11 +29,11 @@ impl World {
         let now_ms = self.clock.now_ms();
         for process in self.processes.iter_mut().filter(|process| process.has_ids() && !self.has_unknown_calls) {
             mark_needed(process, &self.store, now_ms);
-            for (id, grant) in self.store.held() {
-                let Some(trace) = process.ids.traces.get(id) else { continue };
+            for grant in self.store.held() {
+                let Some(trace) = process.ids.of_grant(grant).copied() else { continue };
                 // A release is given up after `lease_ms`, and a step of the store's clock can expire a tombstone.
                 let is_given_up = now_ms >= trace.put_ms + self.setup.lease_ms || trace.put_ms <= self.stepped_ms;
-                let is_excused = is_given_up || grant.is_by_duplicate || now_ms <= free_by_ms(process, trace);
+                let is_excused = is_given_up || grant.is_by_duplicate || now_ms <= free_by_ms(process, &trace);
                 assert!(is_excused, "a place is not free at {now_ms}: {:?} until {}", trace.origin, trace.needed_ms);
             }
         }
@@ -61,22 +62,22 @@ fn mark_needed(process: &mut Process, store: &Store, now_ms: u64) {
         if lease.decision().degraded {
             degraded += 1;
         } else {
-            let trace = ids.of_lease(lease.decision());
+            let trace = ids.of_attempt(request_number(lease.decision()));
             trace.origin = Origin::Lease;
             trace.needed_ms = now_ms;
         }
     }
-    for id in callers.iter().filter_map(|caller| caller.attempt?.id()) {
-        ids.traces.get_mut(&id).unwrap().needed_ms = now_ms;
+    for attempt in callers.iter().filter_map(|caller| caller.attempt) {
+        ids.of_attempt(attempt.number).needed_ms = now_ms;
     }
 
     // A degraded lease does not show its ID, so only their number can be compared.
-    let is_unreleased = |trace: &Trace| trace.origin == Origin::Fallback && !trace.is_released;
-    let unreleased = store.held().filter(|(id, _)| ids.traces.get(id).is_some_and(is_unreleased)).count();
+    let is_unreleased = |trace: &mut Trace| trace.origin == Origin::Fallback && !trace.is_released;
+    let unreleased = store.held().filter(|grant| ids.of_grant(grant).is_some_and(is_unreleased)).count();
     // A grant stays in the line until the first waiter has its reply and is polled.
     let has_line = callers.len() > 1 && now_ms <= network.last_attempt_response_ms.max(trouble.stall_ends_ms);
-    for (id, _) in store.held() {
-        let Some(trace) = ids.traces.get_mut(id).filter(|trace| !trace.is_released) else { continue };
+    for grant in store.held() {
+        let Some(trace) = ids.of_grant(grant).filter(|trace| !trace.is_released) else { continue };
         let is_needed = match trace.origin {
             Origin::Attempt => has_line && trace.needed_ms + TICK_MS >= now_ms,
             Origin::Lease => false,

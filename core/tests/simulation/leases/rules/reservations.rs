@@ -7,6 +7,7 @@ use crate::leases::world::{DEADLINE_MS, KEY, World};
 use ratelimit_core::driver::{CallError, Failure, LeaseAction, LeaseId, OnFailure, Query, Reply};
 use ratelimit_core::{DecidedBy, Decision};
 use std::collections::BTreeMap;
+use std::mem;
 
 /// The reservations of all processes, by the user's name for them.
 #[derive(Default)]
@@ -58,7 +59,7 @@ impl World {
     }
 
     pub(in crate::leases) fn run_reservation_calls(&mut self, index: usize) {
-        for call in std::mem::take(&mut self.processes[index].reservation_calls) {
+        for call in mem::take(&mut self.processes[index].reservation_calls) {
             self.run_reservation_call(index, call);
         }
     }

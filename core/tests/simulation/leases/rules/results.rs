@@ -67,7 +67,7 @@ impl World {
         // It may have granted some later under a higher limit, which then arrived first.
         let leases = self.processes.iter().flat_map(|process| &process.holders).map(|(lease, _)| lease.decision());
         let later = leases.filter(|other| other.at_ms >= grant.at_ms && other.limit > grant.limit).count();
-        let reserved = self.store.held().filter(|(_, other)| other.is_reservation && other.at_ms < grant.at_ms);
+        let reserved = self.store.held().filter(|other| other.is_reservation && other.at_ms < grant.at_ms);
         self.certain_leases().saturating_sub(later) + reserved.count()
     }
 
