@@ -27,13 +27,14 @@ impl World {
     /// ledger has rejected.
     pub(super) fn check_released_places(&mut self) {
         let now_ms = self.clock.now_ms();
+        // A release is given up after `lease_ms`, and a step of the store's clock can expire a tombstone.
+        let given_up_ms = now_ms.saturating_sub(self.setup.lease_ms).max(self.stepped_ms);
         for process in self.processes.iter_mut().filter(|process| process.has_ids() && !self.has_unknown_calls) {
-            mark_needed(process, &self.store, now_ms);
+            mark_needed(process, &self.store, given_up_ms, now_ms);
             for grant in self.store.held() {
                 let Some(trace) = process.ids.of_grant(grant).copied() else { continue };
-                // A release is given up after `lease_ms`, and a step of the store's clock can expire a tombstone.
-                let is_given_up = now_ms >= trace.put_ms + self.setup.lease_ms || trace.put_ms <= self.stepped_ms;
-                let is_excused = is_given_up || grant.is_by_duplicate || now_ms <= free_by_ms(process, &trace);
+                let is_excused =
+                    trace.put_ms <= given_up_ms || grant.is_by_duplicate || now_ms <= free_by_ms(process, &trace);
                 assert!(is_excused, "a place is not free at {now_ms}: {:?} until {}", trace.origin, trace.needed_ms);
             }
         }
@@ -55,7 +56,7 @@ fn free_by_ms(process: &Process, trace: &Trace) -> u64 {
 }
 
 /// Records which IDs a lease or a call still needs.
-fn mark_needed(process: &mut Process, store: &Store, now_ms: u64) {
+fn mark_needed(process: &mut Process, store: &Store, given_up_ms: u64, now_ms: u64) {
     let Process { ids, holders, callers, network, trouble, .. } = process;
     let mut degraded = 0;
     for (lease, _) in holders {
@@ -72,7 +73,8 @@ fn mark_needed(process: &mut Process, store: &Store, now_ms: u64) {
     }
 
     // A degraded lease does not show its ID, so only their number can be compared.
-    let is_unreleased = |trace: &mut Trace| trace.origin == Origin::Fallback && !trace.is_released;
+    let is_unreleased =
+        |trace: &mut Trace| trace.origin == Origin::Fallback && !trace.is_released && trace.put_ms > given_up_ms;
     let unreleased = store.held().filter(|grant| ids.of_grant(grant).is_some_and(is_unreleased)).count();
     // A grant stays in the line until the first waiter has its reply and is polled.
     let has_line = callers.len() > 1 && now_ms <= network.last_attempt_response_ms.max(trouble.stall_ends_ms);
