@@ -56,7 +56,7 @@ impl Attempt {
     fn send(places: &Arc<Places>, key: KeyRef<'_>, timeout_ms: u64, is_second_try: bool) -> Attempt {
         let (sent_ms, began_ms) = (places.now_ms(), places.steady_ms());
         let mut receipt = places.new_receipt();
-        let request = places.view.ask_store(receipt.begin_put(key), timeout_ms);
+        let request = places.view.attempt_in_store(receipt.begin_put(key), timeout_ms);
         let (places, key) = (Arc::clone(places), OwnedKey::new(key));
         Attempt { places, key, put: Some((request, receipt)), timeout_ms, sent_ms, began_ms, is_second_try }
     }

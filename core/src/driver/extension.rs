@@ -66,6 +66,11 @@ impl Supervisor {
         self.store_request(query, Mode::Strict { timeout_ms, fails_fast: true })
     }
 
+    /// Like [`ask_store`](Supervisor::ask_store), but a late grant with an ID is released too.
+    pub(crate) fn attempt_in_store(self: &Arc<Self>, query: Query<KeyRef<'_>>, timeout_ms: u64) -> StoreRequest {
+        self.store_request(query, Mode::LeaseAttempt { timeout_ms })
+    }
+
     /// Starts the release of a lease. Polling it runs no user code.
     pub(crate) fn release_in_store(self: &Arc<Self>, query: Query<KeyRef<'_>>) -> StoreRequest {
         self.store_request(query, Mode::LeaseRelease { is_last_try: !matches!(query, Query::Lease { .. }) })

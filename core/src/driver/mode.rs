@@ -18,6 +18,8 @@ pub(super) enum Mode {
     Rollback { left_ms: i64 },
     /// Another attempt to store a block that the store has not confirmed. If it succeeds, up to `followers` more are sent.
     Resend { followers: u8 },
+    /// An attempt to take a lease. It is strict and fails fast, and nobody has a use for its late grant.
+    LeaseAttempt { timeout_ms: u64 },
     /// The release of a lease. It returns a failure, and emits no warning, so a thread of the store may poll it. It is
     /// still sent after the deadline if it `is_last_try`.
     LeaseRelease { is_last_try: bool },
@@ -35,7 +37,7 @@ impl Mode {
         match self {
             Mode::Immediate | Mode::Resend { .. } | Mode::LeaseRelease { .. } => deadline_ms,
             Mode::Waiting { left_ms } => with_overtime(left_ms),
-            Mode::Strict { timeout_ms, .. } => timeout_ms,
+            Mode::Strict { timeout_ms, .. } | Mode::LeaseAttempt { timeout_ms } => timeout_ms,
             Mode::Rollback { left_ms } => with_overtime(left_ms).min(deadline_ms),
         }
     }

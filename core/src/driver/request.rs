@@ -13,7 +13,7 @@ use super::call::{Call, Step, Work};
 use super::deny_cache::Ticket;
 use super::error::Failure;
 use super::mode::Mode;
-use super::query::Query;
+use super::query::{LeaseAction, LeaseId, Query};
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
 use crate::decision::{DecidedBy, Decision};
@@ -67,8 +67,8 @@ struct InFlight {
     stand_in: Option<Decision>,
     /// Whether the limit's late grants have an entry for this request that still waits for its reply.
     is_expected: bool,
-    /// Whether it is a [`Query::Lease`]. Its sender releases a late grant, by the ID.
-    has_lease_id: bool,
+    /// Set for a [`Query::Lease`], whose grant is released by its ID.
+    lease_id: Option<LeaseId>,
     /// For a rollback: it shows other calls that permits are on their way back.
     hold: Option<Hold>,
 }
@@ -120,7 +120,7 @@ impl Supervisor {
             is_settled: false,
             stand_in: None,
             is_expected: false,
-            has_lease_id: matches!(query, Query::Lease { .. }),
+            lease_id: if let Query::Lease { id, .. } = query { Some(id) } else { None },
             hold: None,
         };
 
@@ -140,7 +140,7 @@ impl Supervisor {
 
         let ends_ms = now_ms.saturating_add(timeout_ms);
         let send_until_ms = match mode {
-            Mode::Strict { .. } | Mode::LeaseRelease { is_last_try: false } => ends_ms,
+            Mode::Strict { .. } | Mode::LeaseAttempt { .. } | Mode::LeaseRelease { is_last_try: false } => ends_ms,
             Mode::Rollback { .. } | Mode::LeaseRelease { is_last_try: true } => now_ms + LATE_MS,
             Mode::Immediate | Mode::Waiting { .. } | Mode::Resend { .. } => ends_ms.min(now_ms + deadline_ms),
         };
@@ -276,7 +276,7 @@ impl InFlight {
 
     /// Tracks a check whose grant may come after its caller has left. Unless that was allowed, the key gets a hold.
     fn expect_late_grant(&mut self) {
-        if self.has_lease_id {
+        if self.lease_id.is_some() {
             return;
         }
         let (limit, operation) = (&self.supervisor.limit, self.ticket.to_send(self.operation.map(|key| key)));
@@ -328,10 +328,15 @@ impl InFlight {
         self.is_settled = true;
         let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
         supervisor.observe(operation, &self.ticket, Some(&reply), self.now_ms());
-        if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation)
-            && !self.has_lease_id
-        {
-            if self.stand_in.is_none() {
+        if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation) {
+            if let Some(id) = self.lease_id {
+                // Its sender has queued a release, but only a store with connections has a timer to send that.
+                let is_unused = matches!(self.mode, Mode::LeaseAttempt { .. }) && reply.decision().is_allowed();
+                if is_unused && !supervisor.profile.transport.has_connections() {
+                    let release = Query::Lease { key, id, action: LeaseAction::Drop };
+                    drop(supervisor.query(release, self.at_ms, Mode::LeaseRelease { is_last_try: true }));
+                }
+            } else if self.stand_in.is_none() {
                 supervisor.discard(key, reply.decision(), self.at_ms);
             } else if mem::take(&mut self.is_expected)
                 && let Some(unused) = supervisor.limit.late_grants.arrive(self.ticket.number, Some(reply.decision()))

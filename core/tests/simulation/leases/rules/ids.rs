@@ -23,7 +23,7 @@ pub(super) struct Trace {
     pub(super) needed_ms: u64,
     pub(super) is_released: bool,
     /// Its last put if that was granted, and when the process read the grant.
-    granted: Option<(Command, u64)>,
+    pub(super) granted: Option<(Command, u64)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -46,8 +46,9 @@ fn free_by_ms(process: &Process, trace: &Trace) -> u64 {
     if trouble.ends_ms == 0 {
         return at_once_ms;
     }
-    let resumed_ms = if trace.origin == Origin::Attempt && !process.has_connections() {
-        // It has no renewer, and the store has no timer. So only the reply to another attempt is sure to resend it.
+    let is_read_late = trace.granted.is_some_and(|(_, read_ms)| read_ms > trouble.ends_ms);
+    let resumed_ms = if trace.origin == Origin::Attempt && !process.has_connections() && !is_read_late {
+        // It has no renewer, no timer and no late grant. So only the reply to another attempt is sure to resend it.
         trouble.attempted_ms.unwrap_or(u64::MAX)
     } else {
         trouble.closed_ms.unwrap_or(trouble.ends_ms + RECOVERY_MS)
