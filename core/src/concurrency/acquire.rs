@@ -122,7 +122,7 @@ impl Acquire {
     fn poll_attempt(&mut self, left_ms: u64, waker: &Waker) -> Result<Option<(Outcome, u64)>, Step<AcquireResult>> {
         let places = Arc::clone(&self.waiter.places);
         if let Phase::Paused { until_ms } = &mut self.phase {
-            if !self.waiter.may_try() {
+            if !self.waiter.may_try(left_ms > 0) {
                 return Ok(None);
             }
             if let Some(free_at_ms) = self.waiter.take_own_release() {
@@ -190,7 +190,7 @@ impl Acquire {
         let places = &self.waiter.places;
         let timeout_ms = if self.ends_ms == u64::MAX { None } else { places.timer_ms(left_ms) };
         let Phase::Paused { until_ms } = self.phase else { return timeout_ms };
-        if !self.waiter.may_try() {
+        if !self.waiter.may_try(true) {
             return timeout_ms;
         }
         // In memory a release wakes the waiters of its key. Room for another key, and an expiry, wake nobody.

@@ -17,7 +17,7 @@ use hashbrown::HashTable;
 #[derive(Clone, Copy)]
 pub(super) enum Bound {
     Limit(u32),
-    /// No store has decided, so the call must also be first in line, and within the cap on keys.
+    /// No store has decided, so the call must also leave the waiters before it their places, and be within the cap on keys.
     Turn {
         limit: u32,
         arrival: u64,
@@ -117,7 +117,9 @@ impl Ledger {
     pub(super) fn add(&self, key: KeyRef<'_>, bound: Bound) -> Result<(RowId, u32), Kind> {
         self.write(key, |row, totals| match bound {
             Bound::Limit(limit) | Bound::Turn { limit, .. } if row.held >= limit => Err(Kind::Denied),
-            Bound::Turn { limit, arrival, .. } if row.line(limit).is_some_and(|line| !line.is_first(arrival)) => {
+            Bound::Turn { limit, arrival, .. }
+                if row.line(limit).is_some_and(|line| !line.leaves_place(arrival, limit - row.held)) =>
+            {
                 Err(Kind::Denied)
             }
             Bound::Turn { max_keys, .. } if row.held == 0 && totals.keys >= max_keys => Err(Kind::Saturated),
@@ -182,7 +184,7 @@ impl Ledger {
     }
 
     pub(super) fn position(&self, key: KeyRef<'_>, limit: u32, arrival: u64) -> Position {
-        let alone = Position { is_first: true, is_next: true, has_grant: false };
+        let alone = Position { is_first: true, is_next: true, has_grant: false, is_in_outage: false };
         self.read(key, |row| row.and_then(|row| row.line(limit)).map_or(alone, |line| line.position(arrival)))
     }
 

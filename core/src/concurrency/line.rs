@@ -37,6 +37,8 @@ pub(super) struct Position {
     /// All earlier waiters are covered.
     pub(super) is_next: bool,
     pub(super) has_grant: bool,
+    /// The line waits for a store that has failed. A call without time left does not wait with it.
+    pub(super) is_in_outage: bool,
 }
 
 impl Line {
@@ -44,14 +46,22 @@ impl Line {
         self.waiters.len()
     }
 
-    pub(super) fn is_first(&self, arrival: u64) -> bool {
+    fn is_first(&self, arrival: u64) -> bool {
         self.waiters.keys().next().is_none_or(|first| *first >= arrival)
+    }
+
+    /// Returns whether a call may take one of `room` places that no store has granted.
+    pub(super) fn leaves_place(&self, arrival: u64, room: u32) -> bool {
+        // In an outage the earlier waiters leave their places unused for a while, so a call may take one beyond those.
+        let turns = if self.outage_began_ms.is_some() { room as usize } else { 1 };
+        self.waiters.range(..arrival).take(turns).count() < turns
     }
 
     pub(super) fn position(&self, arrival: u64) -> Position {
         let is_first = self.is_first(arrival);
         let is_next = self.waiters.range(..arrival).all(|(_, waiter)| waiter.is_covered);
-        Position { is_first, is_next, has_grant: self.grants.iter().any(|(owner, _)| is_first || *owner == arrival) }
+        let has_grant = self.grants.iter().any(|(owner, _)| is_first || *owner == arrival);
+        Position { is_first, is_next, has_grant, is_in_outage: self.outage_began_ms.is_some() }
     }
 
     pub(super) fn join(&mut self, arrival: u64) {

@@ -70,7 +70,8 @@ impl TryAcquire {
             return Err(Step::Sleep(Some(left_ms)));
         }
         // A free place belongs to the calls that wait for it.
-        if !places.ledger.position(key, places.limit, u64::MAX).is_next {
+        let position = places.ledger.position(key, places.limit, u64::MAX);
+        if !position.is_next && !position.is_in_outage {
             return Ok(Outcome::Denied(denied(Kind::Denied, places.decision(DecidedBy::Store, places.now_ms()))));
         }
         match places.attempt(key, None) {

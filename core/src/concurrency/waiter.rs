@@ -82,9 +82,9 @@ impl Waiter {
     }
 
     /// Returns whether it is this call's turn to ask the store.
-    pub(super) fn may_try(&self) -> bool {
+    pub(super) fn may_try(&self, has_time: bool) -> bool {
         let position = self.places.ledger.position(self.key(), self.places.limit, self.arrival);
-        position.is_next && !position.has_grant
+        (position.is_next || (position.is_in_outage && !has_time)) && !position.has_grant
     }
 
     /// Returns, once, from which steady time a place that this process has released may be taken again.

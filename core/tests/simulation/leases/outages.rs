@@ -31,6 +31,23 @@ fn a_new_call_falls_back_at_its_timeout_or_two_seconds_into_a_failure() {
 }
 
 #[test]
+fn a_call_behind_a_waiter_falls_back_at_its_timeout_if_there_is_room_for_both() {
+    for timeout_ms in [0, 500] {
+        for (limit, granted) in [(1, 0), (2, 1)] {
+            let mut world = World::plain(&[SERVER]);
+            world.start_outage(0, Outage::Errors, 60_000);
+            world.acquire(0, limit, 60_000, 60_000);
+            world.run_for(100);
+            world.acquire(0, limit, timeout_ms, 60_000);
+            world.run_for(timeout_ms);
+            assert_eq!((world.processes[0].granted, world.processes[0].callers.len()), (granted, 1));
+            world.run_for(2_100);
+            assert_eq!(world.processes[0].granted, granted + 1);
+        }
+    }
+}
+
+#[test]
 fn a_denied_call_waits_through_a_failure_for_one_lease_or_15_seconds() {
     for kind in [CLIENT, SERVER] {
         for (lease_ms, expected_ms) in [(LEASE_MS, LEASE_MS), (60_000, 15_000)] {

@@ -7,7 +7,7 @@ use crate::leases::world::{DEADLINE_MS, TICK_MS, World};
 use ratelimit_core::concurrency::Acquired;
 use ratelimit_core::driver::{Call, CallError, OnFailure, Reply};
 
-const MAX_PAUSE_MS: u64 = 500;
+pub(super) const MAX_PAUSE_MS: u64 = 500;
 const REPEAT_AFTER_MS: u64 = 50;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -46,7 +46,7 @@ pub(in crate::leases) struct Caller {
     repeats_from_ms: Option<u64>,
     /// When it last had a reason to wait for a place, and to wait for the store.
     excused_ms: u64,
-    store_worked_ms: u64,
+    pub(super) store_worked_ms: u64,
 }
 
 impl Caller {

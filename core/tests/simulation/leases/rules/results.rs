@@ -1,6 +1,6 @@
 //! The rules for the result of a call: who may get a lease, from whom, and when.
 
-use super::calls::Caller;
+use super::calls::{Caller, MAX_PAUSE_MS};
 use crate::leases::world::{TICK_MS, World};
 use ratelimit_core::concurrency::Acquired;
 use ratelimit_core::driver::OnFailure;
@@ -41,11 +41,18 @@ impl World {
         let is_ahead = |(other, caller): (usize, &Caller)| {
             caller.limit == limit && (other < position || (kind.timeout_ms() == 0 && caller.kind.timeout_ms() > 0))
         };
-        let is_first = !callers.iter().enumerate().any(is_ahead);
+        let ahead: Vec<_> = callers.iter().enumerate().filter(|other| is_ahead(*other)).collect();
+        let is_first = ahead.is_empty();
         assert!(
             !(is_local && is_first && self.has_room(index, limit)),
             "a local denial beside a free place at {now_ms}"
         );
+        // The first waiter has seen the store fail, and nothing but failures since this call began.
+        let is_failing = ahead.first().is_some_and(|(_, first)| {
+            first.store_worked_ms < began_ms && first.store_worked_ms + MAX_PAUSE_MS + TICK_MS < now_ms
+        });
+        let has_spare = self.processes[index].holders.len() + ahead.len() < limit as usize;
+        assert!(!(is_failing && has_spare), "a waiter keeps a call from the fallback at {now_ms}");
     }
 
     fn check_limit(&self, index: usize, position: usize, grant: &Decision) {
