@@ -52,6 +52,7 @@ impl Ids {
             (Event::Sent(_), Purpose::Renewal) => {
                 assert!(!trace.is_released, "a released lease is renewed at {now_ms}");
                 self.renewals.extend(trace.granted.take());
+                trace.needed_ms = now_ms;
                 trace.put_ms = now_ms;
             }
             (Event::Sent(_), _) => {
