@@ -105,6 +105,8 @@ impl Command {
     fn poll<T>(&mut self, waker: &Waker) -> Result<Result<Reply, Failure>, Step<T>> {
         loop {
             match &mut self.phase {
+                // The caller was stalled, and by now another call may have used the ID.
+                Phase::Paused { .. } if self.places.steady_ms() >= self.ends_ms => return Ok(Err(Failure::not_sent())),
                 Phase::Paused { until_ms } => match until_ms.saturating_sub(self.places.steady_ms()) {
                     0 => self.send(),
                     left_ms => return Err(Step::Sleep(Some(left_ms))),

@@ -103,7 +103,7 @@ impl World {
         self.disturb(index, ends_ms);
     }
 
-    fn stall(&mut self, index: usize, for_ms: u64) {
+    pub(super) fn stall(&mut self, index: usize, for_ms: u64) {
         let (ends_ms, trouble) = (self.clock.now_ms() + for_ms, &mut self.processes[index].trouble);
         trace(self.clock.now_ms(), index, || format!("stalls until {ends_ms}"));
         trouble.stall_ends_ms = ends_ms;

@@ -1,4 +1,4 @@
-//! Exactly when a waiter stops waiting for a store that is slow or has failed.
+//! Exactly what a call does at a store that is slow or has failed, and when.
 
 use super::link::Outage;
 use super::task::Driven;
@@ -113,4 +113,14 @@ fn a_grant_that_expired_before_it_was_read_is_no_lease() {
         let acquired = call.run(0).unwrap().unwrap();
         assert_eq!((acquired.is_err(), world.used()), (is_taken, 1));
     }
+}
+
+#[test]
+fn a_stalled_caller_does_not_resend_a_reservation_after_its_deadline() {
+    let mut world = World::plain(&[CLIENT]);
+    world.start_outage(0, Outage::Errors, 50);
+    world.start_reservation_call(0, 0, Some(1));
+    world.stall(0, 1_000);
+    world.run_for(1_100);
+    assert_eq!((world.sent(), world.used(), world.processes[0].reservation_calls.len()), (1, 0, 0));
 }
