@@ -77,10 +77,11 @@ impl Trouble {
 impl World {
     pub(super) fn inject_fault(&mut self, index: usize) {
         let for_ms = self.random.pick(&[100, 1_200, 4_000]);
-        match self.random.below(9) {
+        match self.random.below(10) {
             0 => self.crash(index),
             1 => self.stall(index, for_ms),
             2 => self.step_store_clock(index, for_ms),
+            3 => self.wipe_store(index),
             _ => {
                 let outage = self.random.pick(&OUTAGES);
                 self.start_outage(index, outage, for_ms);
@@ -122,12 +123,23 @@ impl World {
         let now_ms = self.clock.now_ms();
         self.store.now_ms = self.random.pick(&[self.store.now_ms + by_ms, self.store.now_ms - by_ms]);
         trace(now_ms, index, || format!("the store's clock jumps to {}", self.store.now_ms));
-        self.stepped_ms = now_ms;
+        self.tombstones_lost_ms = now_ms;
         for process in &mut self.processes {
             process.trouble.doubt(now_ms, now_ms, now_ms + by_ms);
         }
         // Grants are now younger or older by that much, and those that had expired can be back.
         self.orphans_until_ms = self.orphans_until_ms.max(now_ms + RECOVERY_MS) + by_ms + self.setup.lease_ms;
+    }
+
+    /// The store restarts without its data.
+    pub(super) fn wipe_store(&mut self, index: usize) {
+        let now_ms = self.clock.now_ms();
+        trace(now_ms, index, || "the store loses its data".into());
+        self.store.wipe();
+        self.tombstones_lost_ms = now_ms;
+        for process in &mut self.processes {
+            process.trouble.doubt(now_ms, now_ms, now_ms);
+        }
     }
 
     fn disturb(&mut self, index: usize, ends_ms: u64) {

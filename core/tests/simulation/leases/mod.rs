@@ -9,6 +9,7 @@ mod link;
 mod network;
 mod outages;
 mod process;
+mod releases;
 mod rules;
 mod store;
 mod task;

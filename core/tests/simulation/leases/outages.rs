@@ -2,9 +2,8 @@
 
 use super::link::Outage;
 use super::task::Driven;
-use super::world::{ANONYMOUS, CLIENT, KEY, LEASE_MS, PLAIN, SERVER, Setup, World};
+use super::world::{CLIENT, KEY, LEASE_MS, PLAIN, SERVER, Setup, World};
 use crate::random::Random;
-use ratelimit_core::driver::OnFailure;
 use std::time::Duration;
 
 /// Returns how long it takes until the first process gets a lease.
@@ -69,19 +68,6 @@ fn a_waiter_stays_at_a_busy_store() {
     world.start_outage(0, Outage::Busy, 20_000);
     world.acquire(0, 1, 60_000, 100);
     assert!(time_to_lease_ms(&mut world) >= 20_000);
-}
-
-#[test]
-fn a_late_grant_is_released_without_a_timer_or_another_call() {
-    for kind in [CLIENT, SERVER, ANONYMOUS] {
-        let mut world = World::new(Random(0), Setup { on_failure: OnFailure::Deny, ..PLAIN }, &[kind]);
-        world.start_outage(0, Outage::Timeouts, 500);
-        world.acquire(0, 1, 0, 100);
-        world.run_for(500);
-        assert_eq!((world.used(), world.processes[0].granted), (1, 0));
-        world.run_for(300);
-        assert_eq!(world.used(), 0, "{kind:?}");
-    }
 }
 
 #[test]

@@ -41,6 +41,10 @@ impl Store {
         }
     }
 
+    pub(super) fn wipe(&mut self) {
+        *self = Store { now_ms: self.now_ms, ..Store::new(self.lease_ms) };
+    }
+
     pub(super) fn execute(&mut self, view: &Records, command: Command, is_duplicate: bool) -> Reply {
         let reply = match command.query {
             Query::Apply(operation) => view.apply(&mut self.record, operation, self.now_ms).unwrap(),

@@ -55,8 +55,8 @@ pub(super) struct World {
     pub(super) reservations: Reservations,
     /// Until then the store may count grants without an ID that a fault has orphaned.
     pub(super) orphans_until_ms: u64,
-    /// When the store's clock last jumped.
-    pub(super) stepped_ms: u64,
+    /// When the store last lost its data, or its clock jumped.
+    pub(super) tombstones_lost_ms: u64,
     /// Set by a test that drives calls itself, whose grants the rules cannot explain.
     pub(super) has_unknown_calls: bool,
 }
@@ -78,7 +78,7 @@ impl World {
             processes,
             reservations: Reservations::default(),
             orphans_until_ms: 0,
-            stepped_ms: 0,
+            tombstones_lost_ms: 0,
             has_unknown_calls: false,
         }
     }
