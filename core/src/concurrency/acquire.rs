@@ -34,6 +34,7 @@ struct Acquire {
     was_busy: Option<bool>,
 }
 
+#[allow(clippy::large_enum_variant, reason = "the call is on the heap already")]
 enum Phase {
     /// The next attempt starts when it is this call's turn, but not before this steady time.
     Paused {

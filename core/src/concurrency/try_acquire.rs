@@ -21,6 +21,7 @@ struct TryAcquire {
     repeat: Repeat,
 }
 
+#[allow(clippy::large_enum_variant, reason = "the call is on the heap already")]
 enum Phase {
     /// The next attempt starts at this steady time.
     Paused {
