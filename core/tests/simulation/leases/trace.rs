@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 static IS_REPLAY: LazyLock<bool> = LazyLock::new(|| variable("RATELIMIT_SEED").is_some());
 
+#[allow(clippy::print_stdout, reason = "tests")]
 pub(super) fn trace(now_ms: u64, process: usize, describe: impl FnOnce() -> String) {
     if *IS_REPLAY {
         println!("{now_ms:>6} ms, process {process}: {}", describe());
