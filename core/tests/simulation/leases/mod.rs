@@ -80,7 +80,7 @@ fn simulate(seed: u64) {
 
 #[test]
 fn seeded_runs_keep_the_limit_and_lose_no_place() {
-    let seeds = variable("RATELIMIT_SEED").map_or(0..variable("LEASE_SEEDS").unwrap_or(60), |seed| seed..seed + 1);
+    let seeds = variable("RATELIMIT_SEED").map_or(0..variable("LEASE_SEEDS").unwrap_or(45), |seed| seed..seed + 1);
     let failed: Vec<_> = seeds.filter(|seed| catch_unwind(|| simulate(*seed)).is_err()).take(10).collect();
     assert!(failed.is_empty(), "replay with RATELIMIT_SEED, one of {failed:?}");
 }

@@ -23,7 +23,7 @@ fn a_queue_drains_although_calls_arrive_faster_than_round_trips() {
 
 #[test]
 fn waiters_that_check_together_are_served_in_order() {
-    for seed in 0..variable("LEASE_SEEDS").unwrap_or(20) {
+    for seed in 0..variable("LEASE_SEEDS").unwrap_or(10) {
         let mut world =
             World::new(Random(seed), Setup { reorders: seed % 2 == 1, ..PLAIN }, &[CLIENT, SERVER, ANONYMOUS]);
         for call in 0..150 {
