@@ -122,14 +122,8 @@ impl Acquire {
     /// Starts an attempt if one is due, or continues it. Returns its outcome and duration when it has ended.
     fn poll_attempt(&mut self, left_ms: u64, waker: &Waker) -> Result<Option<(Outcome, u64)>, Step<AcquireResult>> {
         let places = Arc::clone(&self.waiter.places);
-        if let Phase::Paused { until_ms } = &mut self.phase {
-            if !self.waiter.may_try(left_ms > 0) {
-                return Ok(None);
-            }
-            if let Some(free_at_ms) = self.waiter.take_own_release() {
-                *until_ms = free_at_ms.min(*until_ms);
-            }
-            if !places.is_in_memory() && left_ms > 0 && places.steady_ms() < *until_ms {
+        if let Some(until_ms) = self.next_attempt_ms(left_ms) {
+            if !places.is_in_memory() && left_ms > 0 && places.steady_ms() < until_ms {
                 return Ok(None);
             }
             match places.attempt(self.waiter.key(), Some(left_ms)) {
@@ -140,6 +134,19 @@ impl Acquire {
         let Phase::Trying(attempt) = &mut self.phase else { return Ok(None) };
         let outcome = attempt.poll(waker).inspect_err(|_| self.waiter.let_next_try())?;
         Ok(Some((outcome, places.steady_ms().saturating_sub(attempt.began_ms))))
+    }
+
+    /// Returns the steady time at which the pause ends, or `None` during an attempt and while it is another call's turn.
+    fn next_attempt_ms(&mut self, left_ms: u64) -> Option<u64> {
+        let Phase::Paused { until_ms } = &mut self.phase else { return None };
+        if !self.waiter.may_try(left_ms > 0) {
+            return None;
+        }
+        // This includes a release during the last attempt, which the store has received too late.
+        if let Some(free_at_ms) = self.waiter.take_own_release() {
+            *until_ms = free_at_ms.min(*until_ms);
+        }
+        Some(*until_ms)
     }
 
     /// Returns the result of the call, or `None` if it goes on waiting.
@@ -187,13 +194,10 @@ impl Acquire {
         }
     }
 
-    fn sleep_ms(&self, left_ms: u64) -> Option<u64> {
-        let places = &self.waiter.places;
+    fn sleep_ms(&mut self, left_ms: u64) -> Option<u64> {
+        let places = Arc::clone(&self.waiter.places);
         let timeout_ms = if self.ends_ms == u64::MAX { None } else { places.timer_ms(left_ms) };
-        let Phase::Paused { until_ms } = self.phase else { return timeout_ms };
-        if !self.waiter.may_try(true) {
-            return timeout_ms;
-        }
+        let Some(until_ms) = self.next_attempt_ms(left_ms) else { return timeout_ms };
         // In memory a release wakes the waiters of its key. Room for another key, and an expiry, wake nobody.
         let must_poll = places.grants != Grants::None || self.denial.kind == Kind::Saturated;
         let pause_ms = must_poll.then(|| until_ms.saturating_sub(places.steady_ms()));

@@ -117,3 +117,12 @@ fn short_jobs_in_a_loop_leave_the_place_free_at_times() {
     };
     assert_eq!((0..100).take_while(run_job).count(), 5);
 }
+
+#[test]
+fn a_release_during_a_poll_is_followed_by_another_poll() {
+    let mut world = World::plain(&[CLIENT]);
+    // Each job ends while the next waiter's poll is in flight, so each takes two round trips and a tick.
+    (0..100).for_each(|_| world.acquire(0, 1, 60_000, 0));
+    world.run_for(100 * (2 * 20 + 10));
+    assert_eq!(world.processes[0].granted, 100);
+}
