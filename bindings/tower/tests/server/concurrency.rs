@@ -22,20 +22,20 @@ use tokio::time::{sleep, timeout};
 use tower_layer::Layer;
 use tower_service::Service;
 
-fn open(options: Options) -> (Concurrency, ConcurrencyLimited) {
+pub(crate) fn open(options: Options) -> (Concurrency, ConcurrencyLimited) {
     let jobs = options.name("jobs").deadline(DEADLINE).open_concurrency(1, Some(3_600_000)).unwrap();
     (jobs.clone(), ConcurrencyLimited::new(jobs, &TermsOptions::default()).unwrap())
 }
 
-fn ada() -> KeyFrom {
+pub(crate) fn ada() -> KeyFrom {
     KeyFrom::request(|_| Some("ada"))
 }
 
-fn hello() -> Router {
+pub(crate) fn hello() -> Router {
     Router::new().route("/", routing::get(async || "hello"))
 }
 
-async fn until_free(jobs: &Concurrency) {
+pub(crate) async fn until_free(jobs: &Concurrency) {
     let poll = async {
         while jobs.in_flight("ada").await > 0 {
             sleep(Duration::from_millis(2)).await;

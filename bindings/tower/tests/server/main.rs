@@ -13,6 +13,7 @@ mod recipes;
 mod servers;
 mod shared;
 mod streams;
+mod two_servers;
 mod vectors;
 mod warnings;
 mod world;
