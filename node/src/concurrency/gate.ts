@@ -138,7 +138,8 @@ export class RequestLease {
       }
       unreadBytes -= value.byteLength;
       if (unreadBytes !== 0 || !value.subarray) return controller.enqueue(value);
-      lastByte = value.subarray(-1);
+      // A copy, because the reader may detach the chunk's buffer.
+      lastByte = Uint8Array.from(value.subarray(-1));
       controller.enqueue(value.subarray(0, -1));
     }
     if (unreadBytes === 0) await finish();

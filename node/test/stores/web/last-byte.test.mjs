@@ -12,6 +12,7 @@ import { onWarning, redisThrough } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import * as express from "ratelimit-rs/express";
 import * as fastify from "ratelimit-rs/fastify";
+import { rateLimit } from "ratelimit-rs/fetch";
 import { createClient } from "redis";
 import { until } from "../../support/programs.mjs";
 import { startRedis } from "../../support/redis.mjs";
@@ -123,6 +124,15 @@ test("a chunk that is written in the same tick as the end does not wait", async 
   assert.deepEqual([String(await once(response, "data")), response.complete], ["last", false]);
   store.resume();
   await text(response);
+});
+
+test("a Fetch body keeps its last byte if its reader transfers the chunks", async () => {
+  const handler = () => new Response("hello", { headers: { "content-length": "5" } });
+  const response = await rateLimit(pausable().jobs, { key })(handler)(new Request("http://localhost/"));
+  const chunks = [];
+  // A byte stream does the same with each chunk that it is given.
+  for await (const chunk of response.body) chunks.push(structuredClone(chunk, { transfer: [chunk.buffer] }));
+  assert.equal(String(Buffer.concat(chunks)), "hello");
 });
 
 test("a compressed response waits for the release", async (context) => {
