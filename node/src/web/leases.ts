@@ -80,6 +80,10 @@ export class Watch {
       this.#sources.push(source as Duplex);
       this.#isWritten = true;
     });
+    // `pipeline` from a generator or a web stream emits no `pipe`. It only removes this listener when it has stopped.
+    response.on("removeListener", (event, listener) => {
+      if (event === "drain" && listener.name === "resume" && response.destroyed) this.#isWritten = true;
+    });
     const { write, end } = response;
     response.write = ((...given: Parameters<typeof write>) => {
       this.#beforeWrite(given[0], given[1]);

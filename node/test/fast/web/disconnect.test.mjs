@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, get } from "node:http";
 import { PassThrough } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Controller, Get, Module, Res } from "@nestjs/common";
@@ -147,6 +148,17 @@ test("a write to a piped stream counts as a write to the response", async (conte
     assert.equal(await heldMs(1900), 1900);
   }
   assert.equal(await heldMs(), 300);
+});
+
+test("a pipeline that fails before its first chunk frees its place at once", async (context) => {
+  const upstream = new AbortController();
+  async function* tokens() {
+    yield await once(new EventTarget(), "token", { signal: upstream.signal });
+  }
+  const { heldMs } = await disconnect(context, "Express", (response) => pipeline(tokens, response).catch(() => {}));
+  assert.equal(await heldMs(10_000), 10_000);
+  upstream.abort();
+  assert.equal(await heldMs(), 100);
 });
 
 test("a handler that has sent nothing keeps its place for 5 minutes", async (context) => {
