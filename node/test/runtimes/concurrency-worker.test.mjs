@@ -10,7 +10,7 @@ import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
 
-const program = (store) => `
+const program = (store, deadlineMs) => `
   import { env } from "cloudflare:workers";
   import { onWarning, redisThrough } from "ratelimit-rs";
   import { concurrency } from "ratelimit-rs/concurrency";
@@ -23,7 +23,8 @@ const program = (store) => `
     if (error) throw new Error(error);
     return result;
   }
-  const limits = [1000, 3_600_000].map((leaseMs) => concurrency(1, { name: "jobs", store: ${store}, leaseMs }));
+  const options = { name: "jobs", store: ${store}, deadlineMs: ${deadlineMs} };
+  const limits = [1000, 3_600_000].map((leaseMs) => concurrency(1, { ...options, leaseMs }));
   const jobsOf = ({ url }) => limits[url.endsWith("?long") ? 1 : 0];
   const limited = rateLimit(jobsOf, { key: () => "a" });
   const pull = (controller) => scheduler.wait(20).then(() => controller.enqueue(new Uint8Array(4096)));
@@ -48,8 +49,8 @@ const program = (store) => `
   };
   export default { fetch: (request) => routes[new URL(request.url).pathname](request) };`;
 
-async function start(context, store, settings) {
-  const worker = await startWorker(context, program(store), settings);
+async function start(context, store, { deadlineMs, ...settings } = {}) {
+  const worker = await startWorker(context, program(store, deadlineMs), settings);
   const open = (path) => get(new URL(path, worker.url), { agent: false }).on("error", () => {});
   return {
     ...worker,
@@ -67,7 +68,7 @@ async function start(context, store, settings) {
 const isRelease = (command) => command.at(-1).startsWith("D ");
 
 /** Starts a worker over a Redis server. `isLost` picks the commands that fail before they reach it. */
-async function startOverRedis(context, isLost = () => false) {
+async function startOverRedis(context, { isLost = () => false, deadlineMs } = {}) {
   const { url, server } = await startRedis();
   const client = new Redis(url);
   context.after(() => {
@@ -83,7 +84,7 @@ async function startOverRedis(context, isLost = () => false) {
     );
     return new Response(JSON.stringify(reply));
   };
-  const worker = await start(context, "redisThrough(send)", { serviceBindings: { REDIS } });
+  const worker = await start(context, "redisThrough(send)", { deadlineMs, serviceBindings: { REDIS } });
   const origin = concurrency(1, { name: "jobs", store: url, leaseMs: 3_600_000, deadlineMs: 60_000 });
   return { ...worker, client, server, origin };
 }
@@ -134,7 +135,8 @@ describe("a worker", { concurrency: true }, () => {
   for (const path of ["/", "/wait", "/hold"]) {
     test(`resends a lost release after its response to ${path}`, async (context) => {
       let releases = 0;
-      const { respond, origin } = await startOverRedis(context, (command) => isRelease(command) && ++releases <= 2);
+      const isLost = (command) => isRelease(command) && ++releases <= 2;
+      const { respond, origin } = await startOverRedis(context, { isLost, deadlineMs: 60_000 });
       assert.equal((await respond(`${path}?long`)).statusCode, 200);
       await until(
         () => releases,
@@ -145,13 +147,13 @@ describe("a worker", { concurrency: true }, () => {
   }
 
   test("shares its reservations with an origin server", async (context) => {
-    const { json, origin } = await startOverRedis(context);
-    await until(() => json("/reserve?long"), Boolean);
+    const { json, origin } = await startOverRedis(context, { deadlineMs: 60_000 });
+    assert.equal(await json("/reserve?long"), true);
     await assert.rejects(origin.hold("a"), { name: "RateLimited" });
     await origin.release("a", { id: "ü" });
     assert.equal(await origin.inFlight("a"), 0);
     await origin.reserve("a", { id: "ü" });
-    await until(() => json("/release?long"), Boolean);
+    assert.equal(await json("/release?long"), true);
     assert.equal(await origin.inFlight("a"), 0);
   });
 
