@@ -29,7 +29,8 @@ describe("leases", { concurrency: true }, () => {
     test(`with ${name}, are renewed until their release`, async () => {
       const options = { name, leaseMs: 1000, deadlineMs: 30_000 };
       const observer = native.concurrency(1, { ...options, store: `${url}/0` });
-      const lease = await api.concurrency(1, { ...options, store }).hold("a");
+      // It waits, because a grant that takes longer than the lease to arrive is discarded.
+      const lease = await api.concurrency(1, { ...options, store }).hold("a", { timeoutMs: 60_000 });
       await sleep(1200);
       await until(
         () => observer.inFlight("a"),
