@@ -7,8 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread;
 use std::time::Duration;
 
-/// The queue of each concurrency limit, with its deadline.
-static QUEUES: PerProcess<Mutex<Vec<(Weak<Releases>, u64)>>> = PerProcess::new();
+/// The releases of a concurrency limit, with its deadline.
+type Queue = (Weak<Releases>, u64);
+
+static QUEUES: PerProcess<Mutex<Vec<Queue>>> = PerProcess::new();
 /// The child of a fork inherits the handler.
 static HAS_HANDLER: AtomicBool = AtomicBool::new(false);
 
