@@ -74,6 +74,10 @@ impl Receipt {
         }
     }
 
+    pub(super) fn has_unanswered_put(self) -> bool {
+        matches!(self, Receipt::WithId { unanswered_puts: 1.., .. })
+    }
+
     pub(super) fn can_repeat_release(self) -> bool {
         matches!(self, Receipt::WithId { .. })
     }

@@ -14,6 +14,8 @@ use core::task::Waker;
 
 /// How long a background task waits for the reply to a release.
 const READ_MS: u64 = 10_000;
+/// A paused store executes an unanswered put when it resumes, however late. Its release outlasts a pause this long.
+const LONG_PAUSE_MS: u64 = 600_000;
 /// How many releases one reply causes to be resent, where nothing has a timer for that.
 const PER_REPLY: usize = 32;
 
@@ -52,7 +54,7 @@ impl Places {
         if self.has_store_timers() || self.schedule.releases.is_empty() || self.schedule.is_running() {
             return;
         }
-        for number in self.schedule.releases.due(self.steady_ms(), self.lease_ms).into_iter().take(PER_REPLY) {
+        for number in self.schedule.releases.due(self.steady_ms()).into_iter().take(PER_REPLY) {
             drop(AwaitedRelease(Try::resend(self, &self.schedule, number)));
         }
     }
@@ -66,7 +68,11 @@ impl Places {
         state: Delivery,
     ) -> Option<Unconfirmed> {
         self.release_query(key, receipt)?;
-        let release = Unconfirmed { number: self.ledger.next_arrival(), key: OwnedKey::new(key), receipt };
+        // A worker's request cannot last that long.
+        let outlasts_pause = receipt.has_unanswered_put() && !schedule.is_for_one_lease;
+        let resend_ms = if outlasts_pause { self.lease_ms.max(LONG_PAUSE_MS) } else { self.lease_ms };
+        let ends_ms = self.steady_ms() + resend_ms;
+        let release = Unconfirmed { number: self.ledger.next_arrival(), key: OwnedKey::new(key), receipt, ends_ms };
         // A store on this machine replies at once, and has no IDs.
         if !self.wide.is_remote() {
             return Some(release);

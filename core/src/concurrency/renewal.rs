@@ -29,7 +29,7 @@ pub(super) fn next_renewal_ms(lease_ms: u64, is_counted: bool) -> u64 {
 #[derive(Default)]
 pub(super) struct Schedule {
     state: Lock<State>,
-    is_for_one_lease: bool,
+    pub(super) is_for_one_lease: bool,
     pub(super) releases: Arc<Releases>,
 }
 

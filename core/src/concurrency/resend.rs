@@ -1,4 +1,4 @@
-//! The releases that the store has not confirmed. Each is resent until it does, for up to `lease_ms`.
+//! The releases that the store has not confirmed. Each is resent until it does, or its grant has expired.
 //!
 //! A store with connections of its own does that in a background task. For the others, the renewer does.
 
@@ -30,6 +30,8 @@ pub(super) struct Unconfirmed {
     pub(super) number: u64,
     pub(super) key: OwnedKey,
     pub(super) receipt: Receipt,
+    /// When it is given up.
+    pub(super) ends_ms: u64,
 }
 
 /// The queue of releases. All times are steady.
@@ -116,13 +118,13 @@ impl Releases {
     }
 
     /// Forgets the releases that are over, and returns the numbers of those to send, the longest due first.
-    pub(super) fn due(&self, now_ms: u64, lease_ms: u64) -> Vec<u64> {
+    pub(super) fn due(&self, now_ms: u64) -> Vec<u64> {
         let mut due = BTreeSet::new();
         self.0.lock().entries.retain(|number, entry| {
             let is_due = entry.state.due_ms() <= now_ms;
             let is_lost =
                 matches!(entry.state, Delivery::InFlight { .. }) && !entry.release.receipt.can_repeat_release();
-            let is_over = now_ms >= entry.queued_ms + lease_ms || (is_due && is_lost);
+            let is_over = now_ms >= entry.release.ends_ms || (is_due && is_lost);
             if is_due && !is_over {
                 due.insert((entry.state.due_ms(), *number));
             }
@@ -196,7 +198,7 @@ impl Resender {
             self.was_answered = false;
             self.next_round_ms = now_ms + ROUND_MS;
             let mut sent = 0;
-            for number in schedule.releases.due(now_ms, places.lease_ms) {
+            for number in schedule.releases.due(now_ms) {
                 let Some(next) = Try::resend(places, schedule, number) else { continue };
                 // A release that the circuit breaker rejects must not hold up those for other servers.
                 sent += usize::from(next.was_sent());

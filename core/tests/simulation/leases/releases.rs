@@ -2,7 +2,7 @@
 
 use super::link::Outage;
 use super::task::Driven;
-use super::world::{ANONYMOUS, CLIENT, PLAIN, SERVER, Setup, World};
+use super::world::{ANONYMOUS, CLIENT, LEASE_MS, PLAIN, SERVER, Setup, World};
 use crate::random::Random;
 use ratelimit_core::driver::OnFailure;
 
@@ -58,6 +58,17 @@ fn a_late_grant_is_released_without_a_timer_or_another_call() {
         world.run_for(500);
         assert_eq!((world.used(), world.processes[0].granted), (1, 0));
         world.run_for(300);
+        assert_eq!(world.used(), 0, "{kind:?}");
+    }
+}
+
+#[test]
+fn a_put_that_a_paused_store_executes_after_lease_ms_is_released() {
+    for kind in [CLIENT, SERVER] {
+        let mut world = World::plain(&[kind]);
+        world.start_outage(0, Outage::Timeouts, 5 * LEASE_MS);
+        world.acquire(0, 1, 0, 100);
+        world.run_for(5 * LEASE_MS + 1_000);
         assert_eq!(world.used(), 0, "{kind:?}");
     }
 }

@@ -27,8 +27,9 @@ impl World {
     /// ledger has rejected.
     pub(super) fn check_released_places(&mut self) {
         let now_ms = self.clock.now_ms();
-        // A release is given up after `lease_ms`, and a lost tombstone stops no put.
-        let given_up_ms = now_ms.saturating_sub(self.setup.lease_ms).max(self.tombstones_lost_ms);
+        // A worker gives a release up after `lease_ms`, and a lost tombstone stops no put.
+        let worker_ms = if self.setup.renews_alone { now_ms.saturating_sub(self.setup.lease_ms) } else { 0 };
+        let given_up_ms = worker_ms.max(self.tombstones_lost_ms);
         for process in self.processes.iter_mut().filter(|process| process.has_ids() && !self.has_unknown_calls) {
             mark_needed(process, &self.store, given_up_ms, now_ms);
             for grant in self.store.held() {
