@@ -85,7 +85,9 @@ impl Batch {
 
     async fn transact(&mut self, connection: &mut Connection, context: &Context) -> io::Result<()> {
         let recorders = Vec::from_iter(self.calls.values().flatten().filter_map(|call| call.recorder.clone()));
-        let mut read = sql::begin(context.url.synchronous_commit, self.timeout_ms(), connection.is_known_linux);
+        let has_long_lease = self.calls.values().flatten().any(Call::is_for_long_lease);
+        let commit = if has_long_lease { context.url.long_lease_commit } else { context.url.synchronous_commit };
+        let mut read = sql::begin(commit, self.timeout_ms(), connection.is_known_linux);
         let ids_row = |(key, calls): (&RowKey, &Vec<Call>)| calls.iter().any(Call::needs_ids).then(|| key.ids_hex());
         let id_rows = Vec::from_iter(self.calls.iter().map(ids_row));
         read += &sql::lock_and_read(self.calls.keys(), &id_rows);

@@ -14,12 +14,13 @@ use tokio::sync::oneshot;
 /// What a call needs of its limiter or view.
 pub(crate) struct Rules {
     pub(crate) records: Records,
-    /// Whether its keys can have a second row, with lease IDs.
-    pub(crate) is_concurrency_limit: bool,
+    /// Set for a concurrency limit, whose keys can have a second row, with lease IDs.
+    pub(crate) lease_ms: Option<u64>,
     /// The index in `WRONG_CLOCKS` of what a batch has found. Views share it. A lock would not survive a fork.
     pub(crate) wrong_clock: Arc<AtomicU8>,
 }
 
+const SHORT_LEASE_MS: u64 = 60_000;
 const WRONG_CLOCKS: [Option<WrongClock>; 3] = [None, Some(WrongClock::Clamped), Some(WrongClock::StoreBehind)];
 
 impl Rules {
@@ -52,9 +53,14 @@ impl Call {
     pub(crate) fn needs_ids(&self) -> bool {
         match self.query {
             Query::Lease { .. } => true,
-            Query::Apply(Operation::Reset(())) => self.rules.is_concurrency_limit,
+            Query::Apply(Operation::Reset(())) => self.rules.lease_ms.is_some(),
             _ => false,
         }
+    }
+
+    /// Returns whether a crash that loses its write would block or free a place for a long time.
+    pub(crate) fn is_for_long_lease(&self) -> bool {
+        matches!(self.query, Query::Lease { .. }) && self.rules.lease_ms > Some(SHORT_LEASE_MS)
     }
 
     /// Schedules the next write of the catalog entry, if this call had one.

@@ -37,8 +37,8 @@ pub(crate) struct PostgresBackend {
 
 impl PostgresBackend {
     pub(crate) fn open(link: Arc<Link>, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
-        let (records, is_concurrency_limit) = (Records::new(policies)?, lease_ms_of(policies).is_some());
-        let rules = Arc::new(Rules { records, is_concurrency_limit, wrong_clock: Arc::default() });
+        let (records, lease_ms) = (Records::new(policies)?, lease_ms_of(policies));
+        let rules = Arc::new(Rules { records, lease_ms, wrong_clock: Arc::default() });
         let prefix = key::prefix(name, policies).into();
         let recorder = context.recorder(&link.url.to_string(), name, policies);
         Ok(Arc::new(PostgresBackend { link, prefix, rules, context, recorder, is_reviewed: Arc::default() }))

@@ -31,6 +31,8 @@ pub(crate) struct Url {
     pub(crate) login: Config,
     pub(crate) security: Security,
     pub(crate) synchronous_commit: &'static str,
+    /// The same for a transaction that takes or frees a long lease.
+    pub(crate) long_lease_commit: &'static str,
     pub(crate) auth: RequiredAuth,
     pub(crate) alternative: Option<Box<Url>>,
     /// The warnings about settings that may not have the intended effect.
@@ -77,6 +79,7 @@ impl Url {
             login,
             security: Security::new(parameters, binding == ChannelBinding::Require)?,
             synchronous_commit: commit.unwrap_or("off"),
+            long_lease_commit: commit.unwrap_or("local"),
             auth: RequiredAuth::new(parameters)?,
             alternative: None,
             warnings: Vec::new(),

@@ -41,6 +41,27 @@ async fn the_store_agrees_with_the_model() {
 
 #[tokio::test]
 #[ignore = "needs postgres"]
+async fn a_long_lease_waits_for_the_disk_unless_the_url_says_otherwise() {
+    let server = PostgresServer::start(&[]);
+    send(&*open(&server, WIDE), lease(Put, 1), None).await;
+    server.run(
+        "TRUNCATE ratelimit.records_v1;
+         ALTER TABLE ratelimit.records_v1 ADD mode text DEFAULT current_setting('synchronous_commit')",
+    );
+    let joint = if server.url.contains('?') { '&' } else { '?' };
+    for (limit, options, mode) in [
+        (WIDE, String::new(), "off"),
+        ("sliding 99991/hour", String::new(), "local"),
+        ("sliding 99991/hour", format!("{joint}synchronous_commit=off"), "off"),
+    ] {
+        send(&*open_url(&(server.url.clone() + &options), limit), lease(Put, 1), None).await;
+        assert_eq!(of_ids(&server, "mode"), mode, "{limit}{options}");
+        server.run("TRUNCATE ratelimit.records_v1");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs postgres"]
 async fn the_calls_of_one_batch_see_each_other() {
     let server = PostgresServer::start(&[]);
     let (backend, reset) = (open(&server, WIDE), Query::Apply(Operation::Reset("ada".as_key())));
