@@ -15,7 +15,7 @@ use core::task::Waker;
 /// How long a background task waits for the reply to a release.
 const READ_MS: u64 = 10_000;
 /// A paused store executes an unanswered put when it resumes, however late. Its release outlasts a pause this long.
-const LONG_PAUSE_MS: u64 = 600_000;
+const LONG_FREEZE_MS: u64 = 600_000;
 /// How many releases one reply causes to be resent, where nothing has a timer for that.
 const PER_REPLY: usize = 32;
 
@@ -70,7 +70,7 @@ impl Places {
         self.release_query(key, receipt)?;
         // A worker's request cannot last that long.
         let outlasts_pause = receipt.has_unanswered_put() && !schedule.is_for_one_lease;
-        let resend_ms = if outlasts_pause { self.lease_ms.max(LONG_PAUSE_MS) } else { self.lease_ms };
+        let resend_ms = if outlasts_pause { self.lease_ms.max(LONG_FREEZE_MS) } else { self.lease_ms };
         let ends_ms = self.steady_ms() + resend_ms;
         let release = Unconfirmed { number: self.ledger.next_arrival(), key: OwnedKey::new(key), receipt, ends_ms };
         // A store on this machine replies at once, and has no IDs.

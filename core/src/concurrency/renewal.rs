@@ -19,10 +19,12 @@ use core::task::Waker;
 const MAX_IN_FLIGHT: usize = 512;
 /// The longest time for which a renewer outlasts its leases.
 const MAX_IDLE_MS: u64 = 5_000;
+/// The longest time for which a store that works again misses a lease.
+const MAX_UNCOUNTED_MS: u64 = 3_000;
 
 /// Returns the time until the next renewal, by whether the store has just counted the lease.
 pub(super) fn next_renewal_ms(lease_ms: u64, is_counted: bool) -> u64 {
-    lease_ms / if is_counted { 3 } else { 20 }
+    if is_counted { lease_ms / 3 } else { (lease_ms / 20).min(MAX_UNCOUNTED_MS) }
 }
 
 /// The leases that wait for their next renewal, and their releases that wait for the store.

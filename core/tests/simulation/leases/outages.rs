@@ -30,6 +30,17 @@ fn a_new_call_falls_back_at_its_timeout_or_two_seconds_into_a_failure() {
 }
 
 #[test]
+fn a_long_lease_from_the_fallback_is_counted_soon_after_the_failure() {
+    let mut world = World::new(Random(0), Setup { lease_ms: 86_400_000, ..PLAIN }, &[SERVER]);
+    world.start_outage(0, Outage::Errors, 1_000);
+    world.acquire(0, 1, 0, 60_000);
+    world.run_for(1_000);
+    assert_eq!((world.processes[0].granted, world.used()), (1, 0));
+    world.run_for(3_000);
+    assert_eq!(world.used(), 1);
+}
+
+#[test]
 fn a_call_behind_a_waiter_falls_back_at_its_timeout_if_there_is_room_for_both() {
     for timeout_ms in [0, 500] {
         for (limit, granted) in [(1, 0), (2, 1)] {
