@@ -154,6 +154,8 @@ fn observe_reply(process: &mut Process, position: usize, attempt: Command, reply
         return;
     }
     callers[position].denied_ms = Some(now_ms);
+    // The store can have been full for less than a tick.
+    callers[position].excused_ms = callers[position].excused_ms.max(attempt.sent_ms);
     match kind {
         CallKind::Try => assert!(has_ended, "a denied call goes on at {now_ms}"),
         CallKind::Request => {
