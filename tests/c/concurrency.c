@@ -70,7 +70,7 @@ static void invalid_arguments_are_named(void) {
   ratelimit_concurrency *jobs = open_one_place(), *none = NULL;
   ratelimit_lease *lease = NULL;
   FAILS(ratelimit_concurrency_open(1001, 0, NULL, 0, &none), RATELIMIT_OUT_OF_RANGE, "limit is 1001, must be");
-  FAILS(ratelimit_concurrency_open(1, 999, NULL, 0, &none), RATELIMIT_OUT_OF_RANGE, "from 1000 to 3600000");
+  FAILS(ratelimit_concurrency_open(1, 999, NULL, 0, &none), RATELIMIT_OUT_OF_RANGE, "from 1000 to 86400000");
   EXPECT(strcmp(ratelimit_last_error_field(), "lease_ms") == 0);
   FAILS(ratelimit_concurrency_open(1, 0, &lockout, 1, &none), RATELIMIT_MALFORMED, "lockout_ms does not apply");
   FAILS(ratelimit_concurrency_open(1, 0, &store, 1, &none), RATELIMIT_MALFORMED, "name");
