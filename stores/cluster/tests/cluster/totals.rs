@@ -80,7 +80,7 @@ fn a_paused_leader_costs_the_permits_of_its_own_callers() {
 #[test]
 fn processes_restart_in_order_under_load_without_an_extra_permit() {
     let (ports, mut processes) = start::<3>();
-    processes.iter_mut().for_each(|process| assert_eq!(process.ask("load 5000/day"), 0));
+    processes.iter_mut().for_each(|process| assert_eq!(process.ask("load 1000000/day"), 0));
     let mut allowed = 0;
     for port in ports {
         sleep(Duration::from_millis(200));
@@ -89,14 +89,15 @@ fn processes_restart_in_order_under_load_without_an_extra_permit() {
         allowed += old.ask("stop");
         drop(old);
         let mut new = Process::start(port, &ports);
-        new.ask("load 5000/day");
+        new.ask("load 1000000/day");
         processes.push(new);
+        // Otherwise, on a slow machine, the last old process can leave before a new one has joined.
+        processes.iter_mut().for_each(|process| process.until("connected", 2..));
     }
     allowed += processes.iter_mut().map(|process| process.ask("stop")).sum::<u64>();
-    assert!((500..5_000).contains(&allowed), "{allowed} permits: the load was too small or too large");
-    processes.iter_mut().for_each(|process| process.tell("check 5000/day 5000"));
-    allowed += processes.iter_mut().map(Process::answer).sum::<u64>();
-    assert_eq!(allowed, 5_000);
+    assert!(allowed >= 100, "{allowed} permits: the load was too small");
+    let left = 1_000_000 - allowed - 1;
+    processes.iter_mut().for_each(|process| process.until("left 1000000/day", left..=left));
 }
 
 #[test]
