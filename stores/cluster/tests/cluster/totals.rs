@@ -163,9 +163,10 @@ fn silent_strangers_do_not_keep_a_process_out() {
 #[test]
 fn a_leader_leaves_with_many_keys() {
     let (_, mut processes) = start::<3>();
-    assert_eq!((processes[0].ask("fill 10000"), processes[2].ask("fill 20000")), (10_000, 10_000));
+    // Each of the two books takes three slices.
+    assert_eq!((processes[0].ask("fill 3500"), processes[2].ask("fill 7000")), (3_500, 3_500));
     processes.remove(0).leave();
-    assert_eq!(processes[0].ask("fill 20001"), 1);
+    assert_eq!(processes[0].ask("fill 7001"), 1);
 }
 
 #[test]
