@@ -36,18 +36,6 @@ def is_known(reason: str) -> bool:
     )
 
 
-def run(command: list[str], directory: Path) -> str | None:
-    """Runs a test program. If it fails, returns its report of the failures, which later programs would scroll away."""
-    with subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, text=True, errors="replace") as program:
-        output = ""
-        for line in program.stdout or []:
-            print(line, end="", flush=True)
-            output += line
-    if program.returncode == 0:
-        return None
-    return output.partition("\nfailures:\n")[2].partition("\ntest result:")[0]
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--reason", action="append", required=True)
@@ -66,9 +54,8 @@ def main() -> None:
         if names := [name for name, reason in ignored.items() if reason in given.reason]:
             count += len(names)
             command = [built["executable"], "--ignored", f"--test-threads={THREADS}", "--exact", *names]
-            report = run(command, Path(built["manifest_path"]).parent)
-            if report is not None:
-                failures.append(f"{report}{built['target']['src_path']} has failed")
+            if subprocess.run(command, cwd=Path(built["manifest_path"]).parent).returncode:
+                failures.append(f"{built['target']['src_path']} has failed")
     sys.exit("\n".join(failures) or (0 if count else f"no test matches {given.reason} and {filters}"))
 
 

@@ -33,6 +33,8 @@ from steps import Step
 # How cargo, tests/c and pytest, unittest, Node.js and Maven report the number of their tests.
 PASSED = re.compile(r"(?m)^(?:(?:test result: ok\. |C: )?(\d+) passed|Ran (\d+) test|\S pass (\d+)$|Tests run: (\d+))")
 FAILED = re.compile(r"(?m)^(?:(?:test result: .*; |C: .*, )?(\d+) failed|\S fail (\d+)$)")
+# What a Rust test program prints about its failures. The output of later programs follows it.
+RUST_FAILURES = re.compile(r"(?ms)^failures:$.*?^test result: FAILED")
 # A test that lacks something prints this, and the summary repeats it.
 NOT_RUN = re.compile(r"NOT RUN: (.*)")
 OTHER_SYSTEM = "needs Linux"
@@ -50,6 +52,11 @@ class Result:
     def count(self, pattern: re.Pattern[str]) -> int:
         """Returns the number of tests that the output reports. A step that reports none counts as one."""
         return sum(int("".join(groups)) for groups in pattern.findall(self.output)) or 1
+
+    def excerpt(self) -> list[str]:
+        """Returns the lines that most likely explain a failure."""
+        reports = "\n".join(RUST_FAILURES.findall(self.output))
+        return reports.splitlines()[:120] or self.output.splitlines()[-60:]
 
     def __str__(self) -> str:
         times = f"{self.wall_s:4.0f} s, processor {self.processor_s:4.0f} s  " if self.wall_s else ""
@@ -125,7 +132,7 @@ class Run:
         self.results[name] = result
         print(f"{name:24}{result}", flush=True)
         if result.state == "FAILED":
-            print("\n".join(f"    | {line[:300]}" for line in result.output.splitlines()[-60:]), flush=True)
+            print("\n".join(f"    | {line[:300]}" for line in result.excerpt()), flush=True)
 
     def run(self, names: list[str]) -> None:
         waiting = [name for name in self.plan(names) if name not in self.results]

@@ -39,6 +39,12 @@ class Runner(unittest.TestCase):
             result = run(a=Step(f"{line}\necho on")).results["a"]
             self.assertEqual((result.state, result.output), ("FAILED", "on\n"), line)
 
+    def test_a_failed_rust_test_is_shown_although_other_output_follows(self) -> None:
+        report = ["failures:", "left: 1", "failures:", "a_test", "test result: FAILED"]
+        script = "".join(f"echo '{line}'\n" for line in report) + "seq 100; false"
+        self.assertEqual(run(a=Step(script)).results["a"].excerpt(), report)
+        self.assertEqual(run(a=Step("seq 100; false")).results["a"].excerpt()[-1], "100")
+
     def test_a_step_without_an_end_is_ended(self) -> None:
         self.assertIn("no end after 0 s", run(a=Step("sleep 600", limit_s=0)).results["a"].reason)
 
