@@ -2,7 +2,7 @@
 
 import sys
 from collections.abc import Awaitable, Callable, Coroutine
-from inspect import isawaitable, signature
+from inspect import Signature, isawaitable, signature
 from typing import Any, TypeVar
 
 from ._report import report_once
@@ -26,7 +26,7 @@ class Callback:
         self._needs_thread = False
         self._takes_arguments = option not in OF_THE_REQUEST or not takes_no_arguments(function)
         if option in OF_THE_REQUEST and self._takes_arguments and not accepts(function, 1):
-            raise TypeError(f"{self} takes {signature(function)}, must take only the request, or nothing")
+            raise TypeError(f"{self} takes {signature_of(function, follow_wrapped=True)}, must take only the request, or nothing")
 
     def __str__(self) -> str:
         code = getattr(self.function, "__code__", None)
@@ -66,10 +66,20 @@ class Callback:
             report_once(f"wrong_result: {self} returned {kind}, which counts as {bool(result)}. Return True or False")
 
 
+def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = False) -> Signature:
+    """Returns a function's signature, also if its annotations have names that only type checkers see."""
+    options: dict[str, Any] = {"follow_wrapped": follow_wrapped}
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        options["annotation_format"] = Format.FORWARDREF
+    return signature(function, **options)
+
+
 def accepts(function: Callable[..., Any], count: int, *, follow_wrapped: bool = False) -> bool:
     """Returns whether a function can be called with `count` positional arguments; True if it has no signature."""
     try:
-        parameters = signature(function, follow_wrapped=follow_wrapped)
+        parameters = signature_of(function, follow_wrapped=follow_wrapped)
     except (TypeError, ValueError):
         return True
     try:

@@ -4,7 +4,7 @@ import inspect
 from typing import Any, NamedTuple
 
 from .._store import is_async
-from ._function import accepts
+from ._function import accepts, signature_of
 
 
 class Kind(NamedTuple):
@@ -97,7 +97,7 @@ def fits(method: str, target: Any) -> bool:
 
 
 def has_parameters(function: Any) -> bool:
-    return bool(inspect.signature(function, follow_wrapped=False).parameters)
+    return bool(signature_of(function).parameters)
 
 
 def describe(target: object) -> str:

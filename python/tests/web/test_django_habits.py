@@ -1,5 +1,6 @@
 """What Django's users expect: dotted paths in settings, throttle classes, and password checks that return None."""
 
+import sys
 from typing import Any, Optional, TypeVar
 
 import pytest
@@ -93,6 +94,16 @@ def test_a_view_is_known_by_its_route_and_a_check_without_one():
         RateLimit("0/day").django(sensitive_variables()(find))(APIRequestFactory().get("/"))
     with django_site("wsgi", [path("", RateLimit("0/day").django(find))], MIDDLEWARE=[]) as app:
         assert call(app).status == 429
+
+
+@pytest.mark.parametrize("below", [lambda same: same, sensitive_variables()], ids=["nothing", "decorator"])
+def test_names_that_only_type_checkers_see_need_no_quotes(below):
+    names = {"__name__": "accounts"}
+    future = "" if sys.version_info >= (3, 14) else "from __future__ import annotations\n"
+    exec(future + "def find(request: Request) -> User | None: ...", names)
+    exec(future + "def key(request: Request): return 'ada'", names)
+    with pytest.raises(RateLimited):
+        RateLimit("0/day", key=names["key"]).django(below(names["find"]))(APIRequestFactory().get("/"))
 
 
 def test_the_warning_names_the_danger_of_a_missing_annotation(caplog):

@@ -1,6 +1,7 @@
 """Reads from a function's return annotation whether it can return a response."""
 
 import re
+import sys
 from types import SimpleNamespace, UnionType
 from typing import Any, Literal, TypeAlias, TypeVar, Union, get_args, get_origin, get_type_hints
 
@@ -13,6 +14,20 @@ is only `probable` if its annotation cannot be resolved.
 
 MAY_BE_RESPONSE = re.compile(r"Response|Redirect|\b(Any|object)\b")
 TYPE_ARGUMENTS = re.compile(r"(?<!Optional)(?<!Union)\[[^\[\]]*\]")
+
+
+def annotations_of(function: Any) -> dict[str, object]:
+    """Returns a function's annotations, as strings if they cannot be evaluated yet."""
+    annotations: dict[str, object] = {}
+    try:
+        annotations = function.__annotations__
+    except Exception:
+        # Since Python 3.14, this access evaluates them, and fails for a name that only type checkers see.
+        if sys.version_info >= (3, 14):
+            from annotationlib import Format, get_annotations
+
+            annotations = get_annotations(function, format=Format.STRING)
+    return annotations
 
 
 def promise_of(annotation: object, names: dict[str, Any]) -> Promise:

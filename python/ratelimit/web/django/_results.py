@@ -6,7 +6,7 @@ from typing import Any, NoReturn
 from weakref import WeakKeyDictionary
 
 from .._report import report_once
-from ._annotations import Promise, promise_of
+from ._annotations import Promise, annotations_of, promise_of
 from ._routes import Role, layers
 
 
@@ -20,7 +20,8 @@ class Results:
         self.are_responses: bool | None = None
         """None while that is unknown, and False for good after a result that was not a response."""
         self.has_raised = self.has_returned_data = False
-        annotations = getattr(function, "__annotations__", {})
+        # Since Python 3.14, `functools.wraps` does not copy annotations that were assigned.
+        annotations = annotations_of(function) or annotations_of(unwrap(function))
         self.promise: Promise = "unknown"
         # `method_decorator` decorates `dispatch` anew for each request.
         if "return" in annotations and getattr(function, "__name__", "") != "dispatch":
