@@ -74,7 +74,11 @@ test("plans whose store is built for each request warn, and do not stay in memor
   for (let call = 0; call < 150; call++) await handler(new Request("http://site/"));
   setFlagsFromString("--expose-gc");
   const alive = () => stores.filter((store) => store.deref()).length;
-  for (let round = 0; round < 100 && alive() >= 10; round++) await new Promise((resolve) => setTimeout(resolve, 50)).then(nextTurn).then(runInNewContext("gc"));
+  for (let round = 0; round < 100 && alive() >= 10; round++) {
+    await new Promise((resolve) => setTimeout(resolve, 50)).then(nextTurn);
+    // With an argument, even `undefined`, it would collect only young objects.
+    runInNewContext("gc")();
+  }
   assert.ok(alive() < 10);
   assert.equal((await handler(new Request("http://site/"))).status, 429);
   assert.ok(warnings.some(({ code }) => code === "limiter_per_request"));
