@@ -85,7 +85,7 @@ function cork(transport: Writable): () => void {
   return flush;
 }
 
-/** Sends what a transport has buffered, unless it is held. */
-export function uncorkFully(transport: Writable): void {
-  for (let depth = transport.writableCorked; depth > 0; depth--) transport.uncork();
+/** Sends what a transport or a response has buffered, unless it is held. */
+export function uncorkFully(stream: Writable): void {
+  for (let depth = stream.writableCorked; depth > 0; depth--) stream.uncork();
 }

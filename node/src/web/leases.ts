@@ -149,8 +149,12 @@ export class Watch {
     const transport = transportOf(this.#response);
     if (!this.#holdsLastByte || !transport) return;
     this.#holdsLastByte = false;
-    // Node.js buffers the writes of one tick, and a stream's last chunk must not wait.
-    if (this.#response.chunkedEncoding) uncorkFully(transport);
+    // Node.js buffers the writes of one tick, and a stream's last chunk must not wait. Version 26 keeps them in the
+    // response, and older ones in the socket.
+    if (this.#response.chunkedEncoding) {
+      uncorkFully(this.#response);
+      uncorkFully(transport);
+    }
     // A handler that responds in its last statement has ended by the next turn of the event loop.
     const released = nextTurn().then(() => {
       if (this.#handlers > 0 || !this.#isWritten || transport.writableLength > MAX_HELD_BYTES) return;
