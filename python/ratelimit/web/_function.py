@@ -26,7 +26,8 @@ class Callback:
         self._needs_thread = False
         self._takes_arguments = option not in OF_THE_REQUEST or not takes_no_arguments(function)
         if option in OF_THE_REQUEST and self._takes_arguments and not accepts(function, 1):
-            raise TypeError(f"{self} takes {signature_of(function, follow_wrapped=True)}, must take only the request, or nothing")
+            parameters = signature_of(function, follow_wrapped=True)
+            raise TypeError(f"{self} takes {parameters}, must take only the request, or nothing")
 
     def __str__(self) -> str:
         code = getattr(self.function, "__code__", None)
