@@ -20,12 +20,14 @@ class Results:
         self.are_responses: bool | None = None
         """None while that is unknown, and False for good after a result that was not a response."""
         self.has_raised = self.has_returned_data = False
-        # Since Python 3.14, `functools.wraps` does not copy annotations that were assigned.
-        annotations = annotations_of(function) or annotations_of(unwrap(function))
         self.promise: Promise = "unknown"
         # `method_decorator` decorates `dispatch` anew for each request.
-        if "return" in annotations and getattr(function, "__name__", "") != "dispatch":
-            self.promise = promise_of(annotations["return"], getattr(unwrap(function), "__globals__", {}))
+        if getattr(function, "__name__", "") != "dispatch":
+            wrapped = unwrap(function)
+            # Since Python 3.14, `functools.wraps` does not copy an `__annotations__` that was set by assignment.
+            annotations = annotations_of(function) or annotations_of(wrapped)
+            if "return" in annotations:
+                self.promise = promise_of(annotations["return"], getattr(wrapped, "__globals__", {}))
         # The annotations of a wrapper are those of the wrapped function, whose result it may convert.
         if self.promise == "check" and not hasattr(function, "__wrapped__"):
             self.are_responses = False
