@@ -95,7 +95,8 @@ fn processes_restart_in_order_under_load_without_an_extra_permit() {
         processes.iter_mut().for_each(|process| process.until("connected", 2..));
     }
     allowed += processes.iter_mut().map(|process| process.ask("stop")).sum::<u64>();
-    assert!(allowed >= 100, "{allowed} permits: the load was too small");
+    assert!(allowed >= 500, "{allowed} permits: the load was too small");
+    // `left` reports what would remain after one more permit.
     let left = 1_000_000 - allowed - 1;
     processes.iter_mut().for_each(|process| process.until("left 1000000/day", left..=left));
 }
@@ -163,7 +164,7 @@ fn silent_strangers_do_not_keep_a_process_out() {
 #[test]
 fn a_leader_leaves_with_many_keys() {
     let (_, mut processes) = start::<3>();
-    // Each of the two books takes three slices.
+    // The handover sends about 1,500 keys a message, so each process's keys need several.
     assert_eq!((processes[0].ask("fill 3500"), processes[2].ask("fill 7000")), (3_500, 3_500));
     processes.remove(0).leave();
     assert_eq!(processes[0].ask("fill 7001"), 1);
