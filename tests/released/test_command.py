@@ -34,6 +34,7 @@ help explain
 --version
 -V
 replay -l 5/hour --key forwarded {log}
+replay -l 5/hour --key ip:host {log}
 replay -l 5/hour --key forwarded:2,ip:x_forwarded_for,ip:http_x_forwarded_for {log}
 replay -l 5/hour --format combined --order time --date-format dmy --key user {log}
 """

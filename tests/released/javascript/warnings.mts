@@ -52,3 +52,29 @@ const paced = pacedFetch(new Limiter("9/day"), { timeoutMs: 0 });
 globalThis.fetch = (input) => Promise.resolve().then(() => paced(input));
 await fetch("http://localhost/");
 expectWarning("global_fetch");
+
+import { APP_FILTER, NestFactory } from "@nestjs/core";
+import { Controller, Get, Module } from "@nestjs/common";
+import { FastifyAdapter, type NestFastifyApplication } from "@nestjs/platform-fastify";
+import { RateLimitModule } from "ratelimit-rs/nest";
+
+const keyed = Fastify();
+await keyed.register(rateLimit, { limit: "9/day", key: () => "ada" });
+keyed.get("/", { config: { rateLimit: { limit: "5/day" } } }, () => "hello");
+await keyed.inject("/");
+expectWarning("not_inherited");
+
+// Nest's decorators are called as functions, because their syntax needs a compiler option.
+class Home {
+  index(): void {}
+}
+Get()(Home.prototype, "index", { value: Home.prototype.index });
+Controller()(Home);
+class Site {}
+const catchAll = { provide: APP_FILTER, useValue: { catch: () => assert.fail() } };
+Module({ imports: [RateLimitModule.forRoot("0/day")], controllers: [Home], providers: [catchAll] })(Site);
+const nest = await NestFactory.create<NestFastifyApplication>(Site, new FastifyAdapter(), { logger: false });
+await nest.init();
+assert.equal((await nest.inject({ url: "/" })).statusCode, 429);
+expectWarning("bypassed_filter");
+await nest.close();

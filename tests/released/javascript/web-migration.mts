@@ -16,3 +16,5 @@ assert.equal((await app.inject("/")).statusCode, 429);
 assert.equal((await app.inject("/own")).statusCode, 200);
 
 [SkipRateLimit(false), SkipRateLimit({ default: false })] satisfies (ClassDecorator & MethodDecorator)[];
+[SkipRateLimit(true), SkipRateLimit({ default: true })] satisfies (ClassDecorator & MethodDecorator)[];
+({ max: async (request) => request.url.length, global: true }) satisfies PluginOptions;

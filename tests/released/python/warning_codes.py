@@ -55,3 +55,18 @@ expect_warning("split_over_routes")
 
 request_and_settle(ratelimit.web.Limits().limit("9/day", name="early"))
 expect_warning("not_configured")
+
+
+@ratelimit.Concurrency(1).hold("ada")
+def stream() -> flask.Response:
+    return flask.Response(letter for letter in "hello")
+
+
+stream()
+expect_warning("stream_not_held")
+
+routed = fastapi.FastAPI(dependencies=[fastapi.Depends(RateLimit("9/day", per_route=True).fastapi)])
+own_limit = fastapi.Depends(RateLimit("5/day", name="own", override_defaults=True).fastapi)
+routed.add_api_route("/", lambda: "hello", dependencies=[own_limit])
+asyncio.run(httpx.AsyncClient(transport=httpx.ASGITransport(routed)).get("http://localhost/"))
+expect_warning("not_counted")

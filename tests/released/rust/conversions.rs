@@ -42,3 +42,9 @@ fn options_open_a_policy_string() {
     let opened: Result<Handle, OpenError> = Options::new().open_str("5/second; 1000/day");
     assert_eq!(opened.unwrap().policies().len(), 2);
 }
+
+#[test]
+fn serde_reads_a_policy_from_its_string() {
+    let policy: ratelimit_core::Policy = serde_json::from_str(r#""sliding 5/minute""#).unwrap();
+    assert_eq!(policy.to_string(), "sliding 5/minute");
+}

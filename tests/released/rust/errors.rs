@@ -39,3 +39,14 @@ fn denials(decision: ratelimit_core::Decision) {
     is_plain::<ratelimit_core::Denied>();
     are_errors(&[denied, denied]);
 }
+
+const fn denials_in_constants(decision: ratelimit_core::Decision) -> Option<ratelimit_core::Decision> {
+    match decision.into_result() {
+        Ok(()) => None,
+        Err(denied) => Some(denied.decision()),
+    }
+}
+
+fn denials_in_a_set(denied: ratelimit_core::Denied) -> std::collections::HashSet<ratelimit_core::Denied> {
+    [denied].into()
+}

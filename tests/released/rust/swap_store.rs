@@ -27,3 +27,5 @@ fn a_swap_store_is_made_of_two_functions() {
         assert_eq!(limiter.check("ada").wait().remaining, 4);
     }
 }
+
+const _: fn(&SwapStore) -> &dyn std::fmt::Debug = |store| store;
