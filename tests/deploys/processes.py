@@ -122,7 +122,7 @@ class Processes(unittest.TestCase):
     def cluster(self, leader, *followers):
         """Joins workers in a cluster, which each of them has as `store`. No clock may be behind the leader's."""
         address = leader("(store := ratelimit.Cluster.join([], listen='127.0.0.1:0')).address")
-        leader("ratelimit.shared('1/second', name='ready', store=store).ready(60)")
+        leader("shared('1/second', name='ready', store=store).ready(60)")
         for follower in followers:
             follower(f"(store := ratelimit.Cluster.join([{address!r}], listen='127.0.0.1:0'))")
-            follower("ratelimit.shared('1/second', name='ready', store=store).ready(60)")
+            follower("shared('1/second', name='ready', store=store).ready(60)")

@@ -114,8 +114,8 @@ class Steps:
 
     def open(self):
         for caller in self.callers:
-            # Each call has to reach the store, also during an election.
-            caller(f"(api := ratelimit.shared({self.options}, store=store, refusal_memory_ms=0, deadline_ms=30_000))")
+            # Each call has to reach the store.
+            caller(f"(api := shared({self.options}, store=store, refusal_memory_ms=0))")
 
     def set_clocks(self, store_s, caller_s):
         for caller in self.callers:

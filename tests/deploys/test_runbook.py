@@ -10,7 +10,7 @@ from processes import HERE, Processes, seconds, until
 
 NOW = seconds("2027-02-10 12:00:00")
 RUNBOOK = (HERE / "../../docs/guides/production.md").read_text().partition("\n## Runbook\n")[2]
-QUOTA = "(quota := ratelimit.shared('100/minute; 10000/month', name='quota', store=store{}))"
+QUOTA = "(quota := shared('100/minute; 10000/month', name='quota', store=store{}))"
 
 
 class Runbook(Processes):
@@ -34,7 +34,7 @@ class Runbook(Processes):
         for url in [self.redis(self.time, "--appendonly", "yes")[1], f"file://{self.directory}/limits"]:
             worker = self.service(url)
             worker("quota.charge('acme', 9000), quota.check('globex')")
-            worker("(suspensions := ratelimit.shared('1000000000/month', name='suspensions', store=store))")
+            worker("(suspensions := shared('1000000000/month', name='suspensions', store=store))")
             worker("suspensions.block('acme', seconds=30 * 86_400)")
             for command, expected in sessions:
                 with self.subTest(url=url, command=command):
@@ -56,7 +56,7 @@ class Runbook(Processes):
     def test_a_block_warns_under_each_of_several_strings(self):
         url = f"file://{self.directory}/limits"
         worker = self.service(url)
-        worker("quota.check('acme'), ratelimit.shared('20000/month', name='quota', store=store).check('globex')")
+        worker("quota.check('acme'), shared('20000/month', name='quota', store=store).check('globex')")
         for limit in ["20000/month", "100/minute; 10000/month"]:
             done = self.cli(url, f"ratelimit key block acme --name quota --limit '{limit}'")
             self.assertEqual((done.returncode, "has several" in done.stderr), (0, True))

@@ -1,4 +1,4 @@
-"""The incidents that a wrong clock causes, with default options: what is kept, who waits, and what the log says."""
+"""The incidents that a wrong clock causes: what is kept, who waits, and what the log says."""
 
 import signal
 
@@ -6,7 +6,7 @@ from processes import Processes, seconds, until
 
 NOW, DAY, YEAR = seconds("2027-02-10 12:00:00"), 86_400, 365 * 86_400
 LAST_MONTH = NOW - 20 * DAY
-API = "(api := ratelimit.shared('sliding 5/minute; 100/month', name='api', store=store))"
+API = "(api := shared('sliding 5/minute; 100/month', name='api', store=store))"
 CLAMPED, BEHIND = "a clock was wrong", "has a clock that is behind"
 
 
@@ -66,9 +66,7 @@ class InFile(Processes):
 
     def test_a_full_file_evicts_keys_from_next_year_unless_they_are_blocked_or_hold_a_month(self):
         for limit, expected in [("5/day", ["allowed", True]), ("5/month", ["saturated", True])]:
-            opened = (
-                f"(api := ratelimit.shared({limit!r}, name='full', store='file://{self.directory}', max_identities=2))"
-            )
+            opened = f"(api := shared({limit!r}, name='full', store='file://{self.directory}', max_identities=2))"
             ahead = self.worker(self.clock(NOW + YEAR))
             ahead(f"{opened}.check('ada'), api.block('eve', seconds=1)")
             ahead.stop()

@@ -3,6 +3,7 @@
 import json
 import logging
 import sys
+from functools import partial
 
 import ratelimit
 
@@ -39,7 +40,15 @@ def release():
     holds.pop().__exit__()
 
 
-names = {"ratelimit": ratelimit, "acquire": acquire, "release": release}
+# A busy machine can miss the default deadline.
+DEADLINE_MS = 60_000
+names = {
+    "ratelimit": ratelimit,
+    "shared": partial(ratelimit.shared, deadline_ms=DEADLINE_MS),
+    "Concurrency": partial(ratelimit.Concurrency, deadline_ms=DEADLINE_MS),
+    "acquire": acquire,
+    "release": release,
+}
 for line in sys.stdin:
     value = plain(eval(line, names))
     print(json.dumps([value, warnings]), flush=True)

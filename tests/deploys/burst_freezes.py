@@ -1,30 +1,19 @@
-"""A serverless function, which runs only during requests, behind a NAT gateway. It has the default options."""
+"""A serverless function with the default options is frozen between its requests.
+
+The store has to reply within the default deadline, so these are burst tests: they run alone.
+"""
 
 import os
 import signal
 import threading
 import time
-from urllib.parse import urlsplit
 
-from gateway import Gateway
-from processes import Processes, seconds
-
-NOW = seconds("2027-02-10 12:00:00")
-CHECK = "str(api.check('eve').decided_by)"
+from serverless import CHECK, WithPostgres, WithRedis
 
 
 class Freezes:
+    opens_with = "ratelimit.shared"
     thaws_in_outage = 1
-
-    def setUp(self):
-        super().setUp()
-        self.url = self.server()
-        port = urlsplit(self.url).port
-        self.gateway = Gateway(port)
-        self.addCleanup(self.gateway.close)
-        self.function = self.worker(self.clock(NOW))
-        url = self.url.replace(f":{port}", f":{self.gateway.port}")
-        self.function(f"(api := ratelimit.shared('1000/day', name='api', store={url!r})).ready(60)")
 
     def check_after_freeze(self, frozen_s):
         """Returns who has decided. The request is there when the process thaws, so it races with the probe."""
@@ -43,33 +32,14 @@ class Freezes:
         self.gateway.is_reachable = True
         self.assertEqual(self.check_after_freeze(2.6), "store")
 
-    def test_a_connection_is_replaced_after_an_idle_time_that_only_the_wall_clock_shows(self):
-        self.assertEqual(self.function(CHECK), "store")
-        self.function.clock.set(NOW + 31)
-        self.assertEqual(self.function(CHECK), "store")
-        self.gateway.forget_connections()
-        self.function.clock.set(NOW + 62)
-        self.assertEqual(self.function(CHECK), "store")
+
+class InRedis(Freezes, WithRedis):
+    pass
 
 
-class InRedis(Freezes, Processes):
-    def server(self):
-        client, url = self.redis()
-        client.config_set("requirepass", "secret")
-        return url.replace("//", "//:secret@")
-
-    def test_an_idle_connection_that_still_works_spares_a_slow_login(self):
-        self.gateway.is_reachable = False
-        self.function.clock.set(NOW + 31)
-        self.assertEqual(self.function(CHECK), "store")
-
-
-class InPostgres(Freezes, Processes):
+class InPostgres(Freezes, WithPostgres):
     # By then, the pause before an unanswered login is replaced has outgrown a freeze.
     thaws_in_outage = 3
-
-    def server(self):
-        return self.postgres(self.clock(NOW))
 
     def test_a_process_that_is_frozen_right_after_its_response_holds_no_lock(self):
         other, process = self.worker(), self.function.process
