@@ -41,6 +41,9 @@ fn the_client_of_a_request() -> Result<(), Error> {
 #[test]
 fn the_fields_and_the_refusal_of_a_response() -> Result<(), Error> {
     let limiter: Limiter = "1/minute".parse()?;
+    // On the real clock, the minute could end between the two checks.
+    let stopped = ratelimit_core::Clock::from_fn(|| 0);
+    let limiter = Limiter::from_config(ratelimit_core::Config::with_clock(limiter.policies().to_vec(), stopped))?;
     let TermsOptions { names, fields: style, saturated_status } = TermsOptions::default();
     let _: (&Vec<String>, u64) = (&names, saturated_status);
     let terms: Terms = Terms::new(limiter.policies(), &TermsOptions { names, fields: style, saturated_status })?;

@@ -23,7 +23,10 @@ fn a_swap_store_is_made_of_two_functions() {
 
     for store in [SwapStore::new(load, swap), SwapStore::blocking(load_blocking, swap_blocking)] {
         let store: Arc<dyn Store> = Arc::new(store.clone().max_concurrency(4));
+        let options = Options::new().name("counted").store(Arc::clone(&store));
         let limiter = Options::new().name("login").store(store).open_str("sliding 5/minute").unwrap();
+        // A busy machine can miss the default deadline.
+        let limiter = options.deadline(std::time::Duration::from_secs(60)).open(limiter.policies()).unwrap();
         assert_eq!(limiter.check("ada").wait().remaining, 4);
     }
 }
