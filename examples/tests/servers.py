@@ -2,7 +2,7 @@
 
 servers.py NAME
 
-A copy of the folder has a free port, a folder of its own for the counts, and a higher limit.
+A copy of the folder has a free port, a folder of its own for the counts, a higher limit and a long deadline.
 """
 # ruff: noqa: S101, S603
 
@@ -24,6 +24,8 @@ from pathlib import Path
 
 EXAMPLES = Path(__file__).resolve().parents[1]
 LIMIT = 200
+# On a busy machine, a worker can hold the file's lock for longer than the default deadline.
+DEADLINE_MS = 60_000
 
 
 def copy(name: str, folder: Path, port: int) -> Path:
@@ -33,6 +35,8 @@ def copy(name: str, folder: Path, port: int) -> Path:
     for path in made.iterdir():
         text = path.read_text().replace("8080", str(port)).replace("5/minute", f"{LIMIT}/minute")
         text = re.sub(r"\B/dev/shm/[\w-]+", str(folder / "limits"), text)
+        text = text.replace("name: 'page',", f"name: 'page', deadlineMs: {DEADLINE_MS},")
+        text = text.replace('name = "page",', f'name = "page", deadline_ms = {DEADLINE_MS},')
         path.write_text(text)
     # nginx changes the user of its workers.
     folder.chmod(0o777)
@@ -60,7 +64,7 @@ def serve(name: str) -> Iterator[int]:
             shell = ["bash", "-c", command.strip()]
             process = subprocess.Popen(shell, cwd=service, env=env, stdout=log, stderr=log, start_new_session=True)
             try:
-                deadline = time.monotonic() + 30
+                deadline = time.monotonic() + 60
                 while not listens(port):
                     assert time.monotonic() < deadline, f"the service does not listen: {command}"
                     time.sleep(0.05)

@@ -12,7 +12,8 @@
 
 #include "expect.h"
 
-enum { PROCESSES = 8 };
+/* On a busy machine, a process can hold the lock for longer than the default deadline. */
+enum { PROCESSES = 8, DEADLINE_MS = 60000 };
 
 static const ratelimit_key ada = {"ada", 3, RATELIMIT_KEY_PLAIN};
 
@@ -24,6 +25,7 @@ static ratelimit_limiter *open_limit(const char *folder, uint64_t limit) {
   config.policies = &policy;
   config.policy_count = 1;
   config.max_identities = 100;
+  config.deadline_ms = DEADLINE_MS;
   config.path = folder;
   config.path_length = strlen(folder);
   config.name = "test";

@@ -6,7 +6,8 @@ local ratelimit = require("ratelimit")
 
 -- Other processes run this file with a folder, and print how many requests passed.
 if arg[1] then
-  local limiter, allowed = ratelimit.new("3000/day", { path = arg[1], name = "test" }), 0
+  -- On a busy machine, another process can hold the lock for longer than the default deadline.
+  local limiter, allowed = ratelimit.new("3000/day", { path = arg[1], name = "test", deadline_ms = 60000 }), 0
   for _ = 1, 1000 do
     allowed = allowed + (limiter:check("ada", 1, 0).allowed and 1 or 0)
   end

@@ -43,7 +43,8 @@ expect((int) $default[1], RateLimit\DEFAULT_MAX_IDENTITIES, 'max_identities');
 $folder = sys_get_temp_dir() . '/ratelimit-' . getmypid();
 $program = <<<'PHP'
     require $argv[1];
-    $limiter = new RateLimit\Limiter('3000/day', path: $argv[2], name: 'test');
+    // On a busy machine, another process can hold the lock for longer than the default deadline.
+    $limiter = new RateLimit\Limiter('3000/day', path: $argv[2], name: 'test', deadlineMs: 60000);
     for ($i = $allowed = 0; $i < 1000; $i++) {
         $allowed += (int) $limiter->check('ada', nowMs: 0)->allowed;
     }

@@ -42,15 +42,15 @@ expect 200, login.call("name" => "bob", "status" => 200).first, "the login of an
 # A limiter has its file open until it is closed or collected.
 Dir.mktmpdir do |folder|
   files = -> { Dir["/proc/self/fd/*"].count { |link| File.symlink?(link) && File.readlink(link).start_with?(folder) } }
-  closed = RateLimit::Limiter.new("1/day", path: "#{folder}/limits", name: "test")
+  closed = RateLimit::Limiter.new("sliding 1/day", path: "#{folder}/limits", name: "test")
   expect true, closed.check("ada").allowed?, "the first request"
   expect 1, files.call, "open files"
   closed.close
   expect 0, files.call, "open files after close"
   expect "limiter is NULL", message { closed.check("ada") }, "a closed limiter"
-  again = RateLimit::Limiter.new("1/day", path: "#{folder}/limits", name: "test")
+  again = RateLimit::Limiter.new("sliding 1/day", path: "#{folder}/limits", name: "test")
   expect false, again.check("ada").allowed?, "the second request"
-  Array.new(20) { RateLimit::Limiter.new("1/day", path: "#{folder}/limits", name: "test") }.clear
+  Array.new(20) { RateLimit::Limiter.new("sliding 1/day", path: "#{folder}/limits", name: "test") }.clear
   GC.start
   expect true, files.call < 20, "that collected limiters are freed"
 end

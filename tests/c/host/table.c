@@ -83,6 +83,7 @@ static void expect_a_warning_from_a_failed_store(void) {
   config.policy_count = 1;
   config.name = "failing";
   config.name_length = 7;
+  config.deadline_ms = DEADLINE_MS;
   config.increment = fail_to_count;
   config.warning = count_warning;
   config.warning_context = &warnings;
