@@ -29,13 +29,17 @@ if (files.length === 0) throw new Error(`${paths.join(", ")} has no file named *
 // With this variable Node.js takes three times as long to start, and the tests connect only to their own servers.
 delete process.env.NODE_EXTRA_CA_CERTS;
 const timeoutMs = 1000 * Number(process.env.TEST_LIMIT_S || 300);
-const defaults = ["--test-concurrency=2", "--test-reporter=spec", `--test-timeout=${timeoutMs}`];
+// A burst test keeps the default deadline, so it must not compete for the CPU.
+const concurrency = files.some((file) => file.startsWith("burst")) ? 1 : 2;
+const defaults = [`--test-concurrency=${concurrency}`, "--test-reporter=spec", `--test-timeout=${timeoutMs}`];
 const { status } = spawnSync(process.execPath, ["--test", ...defaults, ...options, ...files], { stdio: "inherit" });
 
 if (paths.length === 0) {
   const suites = new Set(testsIn(".").map((file) => file.split(sep)[0]));
   const others = [...suites].filter((name) => name !== "fast");
-  console.log(`\nNot run, because they need time, servers or more packages: node/test/{${others.join()}}.`);
+  console.log(
+    `\nNot run, because they need time, an idle machine, servers or more packages: node/test/{${others.join()}}.`,
+  );
   console.log("`make test-all` runs them, except oldest, which is part of `make release-check`.");
 }
 process.exitCode = status ?? 1;

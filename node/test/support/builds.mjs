@@ -1,5 +1,6 @@
 // The two builds for Node.js, and the vectors.
 import { readFileSync } from "node:fs";
+import { withLongDeadline } from "./time.mjs";
 
 const folder = new URL("../../../tests/vectors/", import.meta.url);
 const read = (name) => JSON.parse(readFileSync(new URL(name, folder), "utf8"));
@@ -16,7 +17,8 @@ export const LEAST_STEPS = plain
   .filter(({ type }) => type === "world")
   .reduce((sum, { steps }) => sum + 4 * steps.length, 0);
 
+/** Each by name. Their `shared` has the long deadline. */
 export const builds = [
   ["native", await import("ratelimit-rs")],
   ["wasm", await import("ratelimit-rs/wasm")],
-];
+].map(([name, api]) => [name, { ...api, shared: withLongDeadline(api.shared) }]);

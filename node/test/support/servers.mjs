@@ -193,6 +193,8 @@ export async function start(context, name, make) {
 
 /** Lets a server listen until a test ends, and returns how to ask it. */
 export async function served(context, server) {
+  // After a stall, the server could close an idle connection just as the client reuses it.
+  server.keepAliveTimeout = 0;
   await listening(server);
   const { port } = server.address();
   context.after(() => {

@@ -1,4 +1,5 @@
 // One series of calls with every operation. Each store has to answer it as `memory://` does. Runs in workers too.
+import { deadlineMs } from "./time.mjs";
 
 /** No window ends and no permit comes back during a test, so the answers do not depend on the time. */
 export const LIMITS = [
@@ -17,17 +18,17 @@ export async function answersOf(api, limit, options, { hasClear = true } = {}) {
     answers.push(`${title}: ${JSON.stringify(answer, (name, value) => (name.endsWith("Ms") ? undefined : value))}`);
     return answer;
   }
-  await limiter.ready(30_000);
+  await limiter.ready(deadlineMs);
   const held = await note("check", limiter.check("ada", 6));
   await note("too much now", limiter.check("ada", 5));
   await note("too much ever", limiter.check("ada", 11));
   await note("peek", limiter.peek("ada", 4));
   await note("settle lower", limiter.settle("ada", held, 2));
-  await note("settle higher", limiter.settle("ada", await limiter.consume("ada", { timeoutMs: 10_000 }), 3));
+  await note("settle higher", limiter.settle("ada", await limiter.consume("ada", { timeoutMs: deadlineMs }), 3));
   await note("remaining", limiter.remaining("ada"));
   await note("charge", limiter.charge("ada", 7));
   await note("usage", limiter.usage("ada"));
-  await note("wait", limiter.consume("ada", { timeoutMs: 10_000 }));
+  await note("wait", limiter.consume("ada", { timeoutMs: deadlineMs }));
   await note("view", limiter.withLimits(limit.replace("10/", "15/")).check("ada"));
   await note("all", api.checkAll([[logins, "ada", 4], [limiter, "ada"]]));
   await note("undone", logins.check("ada", 10));

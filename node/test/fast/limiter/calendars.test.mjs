@@ -7,6 +7,7 @@ import { rateLimit } from "ratelimit-rs/express";
 import { rateLimit as onFetch } from "ratelimit-rs/fetch";
 import { builds, stringCases } from "../../support/builds.mjs";
 import { served } from "../../support/servers.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 
 const DAY_MS = 86_400_000;
 
@@ -106,7 +107,7 @@ test("the headers of older drafts have no window for a month, and a handler sees
 test("over a function store, plans with opposite offsets have separate counters, under Python's names", async () => {
   const keys = [];
   const store = (key) => (keys.push(key), 1);
-  const handler = onFetch((_, plan) => plan, { key: () => "ada", name: "api", store })(() => new Response());
+  const handler = onFetch((_, plan) => plan, { key: () => "ada", name: "api", store, deadlineMs })(() => new Response());
   for (const plan of ["3/month in UTC+9", "3/month in UTC-9"]) await handler(new Request("http://site/"), plan);
   for (const name of ["api-fixed-3-month-in-UTC-plus-09-00", "api-fixed-3-month-in-UTC-09-00"]) {
     await builds[0][1].shared("3/month", { name, store }).check("ada");

@@ -14,7 +14,7 @@ function each(title, run) {
 
 /** Returns those of `others` that are the same key as `key`. */
 function same({ Limiter }, key, ...others) {
-  const limiter = new Limiter("1/day");
+  const limiter = new Limiter("1/366d");
   limiter.check(key);
   return others.filter((other) => !limiter.allow(other));
 }
@@ -141,12 +141,12 @@ each("a lone surrogate counts as U+FFFD, in text, in parts and in batches", (api
   const [lone, replaced] = ["a\ud800b", "a\ufffdb"];
   assert.deepEqual(same(api, lone, replaced), [replaced]);
   assert.deepEqual(same(api, ["x", lone], ["x", replaced]), [["x", replaced]]);
-  const limiter = new api.Limiter("1/day");
+  const limiter = new api.Limiter("1/366d");
   assert.deepEqual(limiter.checkMany([lone, replaced]).map(({ allowed }) => allowed), [true, false]);
 });
 
 each("keys of every length around the size of each buffer are different", ({ Limiter }) => {
-  const limiter = new Limiter("1/day");
+  const limiter = new Limiter("1/366d");
   const lengths = [0, 1, 15, 16, 17, 40, 41, 63, 64, 65, 85, 251, 252, 253, 254, 255, 256, 257, 1365, 4095, 4096, 4097];
   lengths.push(70_000);
   // The low byte of the last two is that of "x", but they are other keys.
@@ -162,7 +162,7 @@ each("keys of every length around the size of each buffer are different", ({ Lim
 });
 
 test("wasm: a key that needs too much memory causes an error, and other keys still work", () => {
-  const limiter = new wasm.Limiter("1/day");
+  const limiter = new wasm.Limiter("1/366d");
   const refused = { name: "RangeError", code: "unsupported", field: "key" };
   assert.throws(() => limiter.check(new Uint8Array(2 ** 31)), refused);
   assert.equal(limiter.size, 0);
@@ -188,7 +188,7 @@ each("keys of a batch are different, whatever their length and type", ({ Limiter
     for (const last of ["", "last", "lést", "\u0178", "\ud83d", new Uint8Array([1, 200])]) {
       for (const count of [1, 2, 63, 64, 65, 130]) {
         const keys = [...Array.from({ length: count - 1 }, (_, index) => text(length, index)), last];
-        const [limiter, alone] = [new Limiter("2/day"), new Limiter("2/day")];
+        const [limiter, alone] = [new Limiter("2/366d"), new Limiter("2/366d")];
         keys.forEach((key) => alone.check(key));
         assert.ok(limiter.checkMany(keys).every(({ remaining }) => remaining === 1), `${count} of ${length}, ${last}`);
         assert.equal(limiter.size, alone.size);
@@ -196,13 +196,13 @@ each("keys of a batch are different, whatever their length and type", ({ Limiter
       }
     }
   }
-  const halves = new Limiter("9/day");
+  const halves = new Limiter("9/366d");
   halves.checkMany(["a\ud83d", "\ude00b"]);
   assert.deepEqual(["a\ufffd", "\ufffdb", "a😀b"].map((key) => halves.remaining(key)), [8, 8, 9]);
 });
 
 each("bytes from another realm and from shared memory are keys", ({ Limiter }) => {
-  const limiter = new Limiter("1/day");
+  const limiter = new Limiter("1/366d");
   assert.ok(limiter.allow("abc"));
   assert.ok(!limiter.allow(runInNewContext("new Uint8Array([97, 98, 99])")));
   const shared = new Uint8Array(new SharedArrayBuffer(5), 1, 3);
@@ -214,7 +214,7 @@ each("bytes from another realm and from shared memory are keys", ({ Limiter }) =
 });
 
 each("a subclass of Uint8Array cannot change its bytes or run code", ({ Limiter }) => {
-  const limiter = new Limiter("9/day");
+  const limiter = new Limiter("9/366d");
   const decision = limiter.checkAt("abc", 0, 4);
   const other = () => limiter.refundAt("other", { kind: "denied", cost: 9, atMs: 1 }, 1);
   class Bytes extends Uint8Array {
@@ -241,14 +241,14 @@ each("a subclass of Uint8Array cannot change its bytes or run code", ({ Limiter 
 each("bytes with a transferred buffer are the empty key", (api) => {
   const gone = new Uint8Array([97]);
   structuredClone(gone.buffer, { transfer: [gone.buffer] });
-  const limiter = new api.Limiter("9/day");
+  const limiter = new api.Limiter("9/366d");
   assert.deepEqual([gone, ""].map((key) => limiter.check(key).remaining), [8, 7]);
   assert.deepEqual(limiter.checkMany([gone, "", "a"]).map(({ remaining }) => remaining), [6, 5, 8]);
   assert.deepEqual([[gone, "x"], ["", "x"]].map((key) => limiter.check(key).remaining), [8, 7]);
 });
 
 each("getters of keys and decisions can use other limiters", ({ Limiter }) => {
-  const [limiter, other] = [new Limiter("5/day"), new Limiter("9/day")];
+  const [limiter, other] = [new Limiter("5/366d"), new Limiter("9/366d")];
   /** A list whose last item is a getter. */
   const list = (first, last) => {
     const reads = { enumerable: true, get: () => (other.check(["other", "key"]), last) };
@@ -442,7 +442,7 @@ each("a class has the name that it is exported with", ({ Limiter, ManualClock })
 });
 
 each("refund refuses an object that is not a decision", ({ Limiter }) => {
-  const limiter = new Limiter("3/minute");
+  const limiter = new Limiter("3/minute", { clock: () => 0 });
   const decision = limiter.check("ada");
   for (const wrong of [undefined, null, 1, {}, { ...decision, kind: "allow" }, { ...decision, cost: 2 ** 33 }]) {
     assert.throws(() => limiter.refund("ada", wrong), ({ code }) => ["wrong_type", "out_of_range"].includes(code));
@@ -483,11 +483,11 @@ each("the default number of keys is the exported one", ({ Limiter, DEFAULT_MAX_I
 });
 
 each("a limiter that was disposed of throws, and others still work", ({ Limiter }) => {
-  const [gone, kept] = [new Limiter("1/day"), new Limiter("1/day")];
+  const [gone, kept] = [new Limiter("1/366d"), new Limiter("1/366d")];
   gone.check("ada");
   gone[Symbol.dispose]();
   gone[Symbol.dispose]();
-  const next = new Limiter("1/day");
+  const next = new Limiter("1/366d");
   for (const call of [() => gone.check("ada"), () => gone.size, () => gone.checkMany(["a"]), () => String(gone)]) {
     assert.throws(call, { name: "Error", code: "disposed", field: "limiter" });
   }

@@ -31,7 +31,7 @@ for (const [name, api] of builds) {
     limiter.withLimits("sliding 7/day")[Symbol.dispose]();
     assert.equal(other.remaining("ada"), 5, "a view ends only itself");
     limiter[Symbol.dispose]();
-    new Limiter("1/day");
+    new Limiter("1/366d");
     for (const view of [first, other]) assert.throws(() => view.check("ada"), { code: "disposed" });
   });
 
@@ -81,7 +81,7 @@ for (const [name, api] of builds) {
   });
 
   test(`${name}: wrong arguments name the value`, () => {
-    const limiter = new Limiter("5/day");
+    const limiter = new Limiter("5/366d");
     const decision = limiter.check("ada");
     for (const [call, code, message] of [
       [() => limiter.block("ada", 5), "wrong_type", /^write block\(key, { ms: 5 }\)/],

@@ -32,12 +32,12 @@ test("threads that share a limiter get exactly its limit together", async () => 
 });
 
 test("a shared limiter still works after its first thread has disposed of it", () => {
-  const limiter = new Limiter("1/day");
+  const limiter = new Limiter("1/366d");
   const opened = Limiter.open(limiter.share());
   limiter.check("ada");
   limiter[Symbol.dispose]();
   assert.equal(opened.check("ada").kind, "denied");
-  assert.equal(String(opened), "fixed 1/day");
+  assert.equal(String(opened), "fixed 1/366d");
 });
 
 test("an unknown handle causes an error", () => {
@@ -48,10 +48,10 @@ test("an unknown handle causes an error", () => {
 });
 
 test("a thread that ends frees only its own limiters", async () => {
-  const kept = new Limiter("1/day");
+  const kept = new Limiter("1/366d");
   const program = `
     const { Limiter } = require("ratelimit-rs");
-    for (let made = 0; made < 1000; made++) new Limiter("1/day").check("ada");
+    for (let made = 0; made < 1000; made++) new Limiter("1/366d").check("ada");
   `;
   for (let round = 0; round < 3; round++) {
     const paths = `module.paths.unshift(${JSON.stringify(`${import.meta.dirname}/../../node_modules`)});\n`;

@@ -31,16 +31,26 @@ test("a trap throws an error, and so does every later call", async () => {
   assert.throws(() => limiter.size, bug);
 });
 
-for (const [name, cut, error] of [
+function interrupt() {
+  process.kill(process.pid, "SIGINT");
+  for (;;);
+}
+
+// Both terminate a script in the same way. A timeout can expire before the call starts, but Windows has no such signal.
+const TERMINATION = process.platform === "win32"
+  ? [() => { for (;;); }, { code: "ERR_SCRIPT_EXECUTION_TIMEOUT" }, { timeout: 5000 }]
+  : [interrupt, { code: "ERR_SCRIPT_EXECUTION_INTERRUPTED" }, { breakOnSigint: true }];
+
+for (const [name, cut, error, options] of [
   ["of which the stack ended", () => { throw new RangeError("Maximum call stack size exceeded"); }, bug],
-  ["whose time ended", () => { for (;;); }, { code: "ERR_SCRIPT_EXECUTION_TIMEOUT" }],
+  ["that is terminated", ...TERMINATION],
 ]) {
   test(`a call ${name} is the last one, and limiters can still be disposed of and collected`, async () => {
     let before = () => {};
     const { Limiter } = await load(name, () => before());
     const limiter = new Limiter("1/day");
     before = cut;
-    assert.throws(() => runInNewContext('limiter.check("ada")', { limiter }, { timeout: 100 }), error);
+    assert.throws(() => runInNewContext('limiter.check("ada")', { limiter }, options), error);
     before = () => {};
     assert.throws(() => limiter.check("ada"), bug);
     assert.throws(() => limiter.size, bug);

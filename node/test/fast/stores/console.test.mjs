@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { builds } from "../../support/builds.mjs";
+import { stopwatch } from "../../support/time.mjs";
 
 const NOTE = " (this line also stands for the store's other limits)";
 
@@ -13,7 +14,7 @@ for (const [build, { onWarning, redisThrough, shared }] of builds) {
     let isDown = true;
     const counter = async () => (isDown ? Promise.reject(new Error("connection refused")) : 1);
     const open = (prefix, store) =>
-      Array.from({ length: 50 }, (_, number) => shared("9/day", { name: prefix + number, store, deadlineMs: 60_000 }));
+      Array.from({ length: 50 }, (_, number) => shared("9/day", { name: prefix + number, store }));
     const checkAll = async (limiters) => {
       lines.length = 0;
       for (const limiter of limiters) await limiter.check("ada");
@@ -22,9 +23,9 @@ for (const [build, { onWarning, redisThrough, shared }] of builds) {
 
     const [ofClient, ofFunction] = [open("a", redisThrough(counter)), open("b", counter)];
     for (const limiters of [ofClient, ofFunction]) {
-      const beganMs = performance.now();
+      const seconds = stopwatch();
       await checkAll(limiters);
-      assert.ok(lines.length <= 1 + (performance.now() - beganMs) / 1000, lines.join("\n"));
+      assert.ok(lines.length <= 1 + seconds(), lines.join("\n"));
       assert.ok(lines[0].endsWith(`connection refused${NOTE}`), lines[0]);
     }
     isDown = false;

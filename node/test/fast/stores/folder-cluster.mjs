@@ -3,6 +3,7 @@ import cluster from "node:cluster";
 import { createServer, request } from "node:http";
 import { Limiter, onWarning } from "ratelimit-rs";
 import { rateLimit } from "ratelimit-rs/express";
+import { deadlineMs } from "../../support/time.mjs";
 
 const WORKERS = 4;
 
@@ -16,8 +17,8 @@ if (cluster.isPrimary) {
   process.send(await Promise.all(Array.from({ length: 30 }, (_, login) => ask(ports[login % WORKERS]))));
   workers.forEach((worker) => worker.kill());
 } else {
-  const options = { path: process.argv[2], name: "login" };
-  const limiter = new Limiter("sliding 5/minute", options);
+  const options = { path: process.argv[2], name: "login", deadlineMs };
+  const limiter = new Limiter("sliding 5/day", options);
   // The workers do not count separately, so there is nothing to warn of.
   onWarning(({ message }) => {
     throw new Error(message);

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test as anyTest } from "node:test";
 import { Limiter, ManualClock, onWarning } from "ratelimit-rs";
+import { deadlineMs } from "../../support/time.mjs";
 
 const root = mkdtempSync(join(tmpdir(), "ratelimit-"));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -24,7 +25,7 @@ test("the workers of a cluster let exactly 5 of 30 logins through", async () => 
 });
 
 test("every method works in a folder", () => {
-  const limiter = new Limiter("5/day; 100/366d", { path: join(root, "all"), name: "a / b", maxIdentities: 3 });
+  const limiter = new Limiter("5/183d; 100/366d", { path: join(root, "all"), name: "a / b", maxIdentities: 3, deadlineMs });
   const decision = limiter.checkAt("ada", 1000, 2);
   assert.deepEqual([decision.remaining, "degraded" in decision], [3, false]);
   assert.equal(limiter.peekAt(["ada", "x"], 1000).remaining, 4);
@@ -40,7 +41,7 @@ test("every method works in a folder", () => {
 });
 
 test("the counts stay when a limiter is ended", () => {
-  const options = { path: join(root, "kept"), name: "login" };
+  const options = { path: join(root, "kept"), name: "login", deadlineMs };
   const limiter = new Limiter("5/366d", options);
   assert.ok(limiter.allow("ada", 5));
   limiter[Symbol.dispose]();
@@ -67,7 +68,7 @@ test("wrong options are refused", () => {
 test("one name with two limits is reported", () => {
   const warnings = [];
   onWarning((warning) => warnings.push(warning));
-  const options = { path: join(root, "names"), name: "login" };
+  const options = { path: join(root, "names"), name: "login", deadlineMs };
   const limiters = [new Limiter("5/minute", options), new Limiter("6/minute", options)];
   assert.deepEqual(warnings.map(({ code }) => code), ["store"]);
   assert.match(warnings[0].message, /they count apart$/);

@@ -4,6 +4,10 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { rateLimit } from "ratelimit-rs/fetch";
 import { builds } from "../../support/builds.mjs";
+import { until } from "../../support/programs.mjs";
+import { CLOCK_TICK_MS, SHORT_DEADLINE_MS, stopwatch } from "../../support/time.mjs";
+
+const blockThread = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
 /** A store that any number of limiters can use. */
 function memory() {
@@ -61,14 +65,16 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     const store = memory();
     const limiter = shared("3/366d", { name: "login", store });
     const decisions = [];
+    const seconds = stopwatch();
     for (let call = 0; call < 100; call++) decisions.push(await limiter.check("ada"));
     assert.equal(decisions.filter(({ allowed }) => allowed).length, 3);
-    assert.equal(store.calls.length, 4);
+    const calls = store.calls.length;
+    assert.ok(calls >= 4 && calls <= 4 + seconds(), `${calls} calls`);
     const last = decisions.at(-1);
     assert.ok(last.atMs + last.retryAfterMs - decisions[3].atMs - decisions[3].retryAfterMs <= 1, "it ends at the same time");
-    await sleep(1010);
+    await sleep(1000 + CLOCK_TICK_MS);
     await limiter.check("ada");
-    assert.equal(store.calls.length, 5);
+    assert.equal(store.calls.length, calls + 1);
   });
 
   test(`${name}: after the deadline, and if the store fails, onStoreError decides`, async () => {
@@ -80,6 +86,7 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
       throw new Error("connection refused");
     };
     const answers = {};
+    const seconds = stopwatch();
     for (const onStoreError of ["allow", "deny", "local"]) {
       const limiter = shared("3/366d", options(() => failing(), { onStoreError }));
       answers[onStoreError] = 0;
@@ -90,8 +97,11 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
       }
     }
     assert.deepEqual(answers, { allow: 50, deny: 0, local: 3 });
-    assert.equal(calls, 15, "after five failures a limiter skips the store");
-    assert.deepEqual(warnings, ["calls are allowed", "calls are denied", "this process counts alone"].map(
+    assert.ok(calls >= 15 && calls <= 15 + seconds(), `${calls} calls: after five failures a limiter only probes`);
+    assert.ok(warnings.length <= 3 + seconds(), warnings.join("\n"));
+    const effectOf = (warning) => warning?.[1].split(":")[0];
+    const firsts = warnings.filter((warning, index) => effectOf(warning) !== effectOf(warnings[index - 1]));
+    assert.deepEqual(firsts, ["calls are allowed", "calls are denied", "this process counts alone"].map(
       (effect) => ["store", `the store of the limit "login" (a function) cannot be used, so ${effect}: connection refused`],
     ));
 
@@ -104,46 +114,45 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     assert.match(warnings.at(-1)[1], /: store returned "5", must return the new count$/);
   });
 
-  test(`${name}: with default options a store that needs 100 ms holds the limit`, async () => {
-    const store = memory();
-    const limiter = shared("3/366d", { name: "far", store: (...call) => sleep(100).then(() => store(...call)) });
-    const all = await Promise.all(Array.from({ length: 10 }, () => limiter.check("ada")));
-    assert.equal(all.filter(({ allowed }) => allowed).length, 3);
-  });
-
   test(`${name}: while a store answers other calls, this process counts and keeps the store's refusals`, async () => {
     onWarning(() => {});
     let isBusy = false;
-    const store = async (key) => (isBusy && !key.endsWith("other") ? new Promise(() => {}) : sleep(5, 9));
-    const limiter = shared("2/366d", options(store, { deadlineMs: 20 }));
-    await limiter.check("eve");
+    const store = async (key) => (isBusy && !key.endsWith("other") ? new Promise(() => {}) : 9);
+    // The two share their circuit breaker and deny cache.
+    const patient = shared("2/366d", options(store));
+    const limiter = shared("2/366d", options(store, { deadlineMs: SHORT_DEADLINE_MS }));
+    await patient.check("eve");
     isBusy = true;
-    // Deadlines are whole milliseconds, so checks that start closer together can time out in any order.
-    const [other, ...hanging] = ["other", "ada", "ada", "ada", "eve"].map((key) => {
-      const decision = limiter.check(key);
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
-      return decision;
-    });
-    const all = await Promise.all([...hanging, other]);
-    const expected = ["allowed local", "allowed local", "denied local", "denied store", "denied undefined"];
-    assert.deepEqual(all.map(({ kind, decidedBy }) => `${kind} ${decidedBy}`), expected);
+    const hanging = ["eve", "ada", "ada", "ada"].map((key) => limiter.check(key));
+    // The reply comes after these calls have started, but before any timer can fire.
+    blockThread(CLOCK_TICK_MS);
+    const all = await Promise.all([patient.check("other"), ...hanging]);
+    const [other, eve, ...ada] = all.map(({ kind, decidedBy }) => `${kind} ${decidedBy}`);
+    assert.deepEqual([other, eve], ["denied undefined", "denied store"]);
+    assert.deepEqual(ada.toSorted(), ["allowed local", "allowed local", "denied local"]);
     assert.deepEqual([limiter.stats().busy, limiter.stats().failed], [4, 0]);
   });
 
   test(`${name}: a silent store is skipped until a late answer comes`, async () => {
     const [warnings, open] = [[], []];
     onWarning(({ message }) => warnings.push(message));
-    const limiter = shared("2/366d", options(() => new Promise((resolve) => open.push(resolve)), { deadlineMs: 5 }));
+    const store = () => new Promise((resolve) => open.push(resolve));
+    const limiter = shared("2/366d", options(store, { deadlineMs: 5 }));
+    const seconds = stopwatch();
     // While this process has no time, the store counts as busy.
     while (limiter.stats().failed === 0) await limiter.check("ada");
-    const asked = open.length;
-    for (let call = 0; call < 2; call++) assert.equal((await limiter.check("ada")).decidedBy, "nobody");
-    assert.deepEqual([open.length, limiter.stats().failed], [asked, 3]);
-    open[0](1);
+    const sent = open.length;
+    for (let call = 0; call < 2; call++) await until(() => limiter.check("ada"), ({ decidedBy }) => decidedBy === "nobody");
+    assert.equal(limiter.stats().failed, 3);
+    assert.ok(open.length <= sent + seconds(), "only a probe is sent, once a second");
+
+    for (const reply of open.splice(0)) reply(1);
     await sleep(0);
-    const next = limiter.check("ada");
-    open[asked](2);
-    assert.equal((await next).degraded, undefined);
+    const next = [limiter.check("ada"), shared("2/366d", options(store)).check("ada")];
+    assert.equal(open.length, 2, "the circuit breaker is closed");
+    for (const reply of open) reply(2);
+    const [, patient] = await Promise.all(next);
+    assert.equal(patient.degraded, undefined);
     assert.match(warnings.at(-1), /works again$/);
   });
 
@@ -163,10 +172,9 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
   });
 
   test(`${name}: an answer that came while the thread was busy still counts`, async () => {
-    const limiter = shared("3/366d", options(() => sleep(5).then(() => 1), { deadlineMs: 10 }));
+    const limiter = shared("3/366d", options(() => sleep(5).then(() => 1), { deadlineMs: SHORT_DEADLINE_MS }));
     const asked = limiter.check("ada");
-    const until = performance.now() + 50;
-    while (performance.now() < until);
+    blockThread(SHORT_DEADLINE_MS + CLOCK_TICK_MS);
     assert.equal((await asked).degraded, undefined);
   });
 

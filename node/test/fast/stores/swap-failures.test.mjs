@@ -5,6 +5,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { builds } from "../../support/concurrency-builds.mjs";
 import { until } from "../../support/programs.mjs";
 import { table } from "../../support/swap-table.mjs";
+import { deadlineMs, SHORT_DEADLINE_MS } from "../../support/time.mjs";
 
 const never = () => new Promise(() => {});
 const down = () => Promise.reject(new Error("pool exhausted"));
@@ -27,24 +28,25 @@ function contended() {
 }
 
 for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
-  /** Opens a limiter with a store of its own, and collects the warnings from then on. */
+  /** Opens a limiter with a store of its own, and collects the warnings from then on. `patient` has the long deadline. */
   function open(functions, more) {
     const warnings = [];
     onWarning(({ message }) => warnings.push(message));
     const store = swapStore({ ...functions, load: (key) => functions.load(key) });
-    const limiter = shared("sliding 2/day", { name: "api", store, deadlineMs: 60_000, ...more });
+    const limiter = shared("sliding 2/day", { name: "api", store, ...more });
+    const patient = shared("sliding 2/day", { name: "api", store, ...more, deadlineMs });
     const warned = (pattern) =>
       until(
         () => warnings.join("\n"),
         (text) => pattern.test(text),
       );
-    return { limiter, warned };
+    return { limiter, patient, warned };
   }
 
   for (const onStoreError of ["allow", "local", "deny"]) {
     test(`${build}, ${onStoreError}: a check that loses swaps until its deadline is denied, without a lockout`, async () => {
       const { state, functions } = contended();
-      const { limiter } = open(functions, { onStoreError, deadlineMs: 100, lockoutMs: 3_600_000 });
+      const { limiter, patient } = open(functions, { onStoreError, deadlineMs: 100, lockoutMs: 3_600_000 });
       // On an overloaded machine the deadline can pass before a swap is lost. A second swap shows that one was.
       const attempt = async (before = state.losses) => ({
         denial: await limiter.check(`key ${before}`),
@@ -55,22 +57,29 @@ for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
       assert.ok(limiter.stats().busy > 0);
       await limiter.check("ada");
       state.isContended = false;
-      const decision = await until(
-        () => limiter.check("ada"),
-        ({ degraded }) => !degraded,
-      );
-      assert.equal(decision.allowed, true);
+      assert.deepEqual(outcome(await patient.check("ada")), [true, undefined]);
     });
   }
 
-  test(`${build}: under contention an acquire is denied, a charge counts locally, and consume waits`, async () => {
+  test(`${build}: an acquire that loses swaps until its deadline is denied`, async () => {
+    async function acquire() {
+      const { state, functions } = contended();
+      const jobs = concurrency(1, { name: "jobs", store: swapStore(functions), deadlineMs: 100 });
+      const result = await jobs.hold("ada").catch((error) => error);
+      state.isContended = false;
+      return { result, swaps: state.losses };
+    }
+    // As above, only a second swap shows that there was contention before the deadline.
+    const { result } = await until(acquire, ({ swaps }) => swaps > 1);
+    assert.equal(result.name, "RateLimited");
+  });
+
+  test(`${build}: under contention a charge counts locally, and consume waits`, async () => {
     const { state, functions } = contended();
-    const { limiter } = open(functions, { deadlineMs: 1000 });
-    const jobs = concurrency(1, { name: "jobs", store: swapStore(contended().functions) });
+    const { limiter } = open(functions, { deadlineMs: SHORT_DEADLINE_MS });
     // They start together, and lose their first swap before the event loop turns.
     const waited = limiter.consume("ada", { timeoutMs: 120_000 });
     const charged = limiter.charge("ada", 1);
-    await assert.rejects(jobs.hold("ada"), { name: "RateLimited" });
     assert.deepEqual(outcome(await charged), [true, "local"]);
     state.isContended = false;
     assert.deepEqual(outcome(await waited), [true, undefined]);
@@ -145,9 +154,17 @@ for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
     const held = new Promise((resolve) => {
       proceed = resolve;
     });
-    const swap = (...args) => held.then(() => functions.swap(...args));
-    const { limiter } = open({ ...functions, swap }, { deadlineMs: 200, onStoreError: "deny" });
-    assert.equal((await limiter.check("ada")).allowed, false);
+    let isSwapping = false;
+    function swap(...args) {
+      isSwapping = true;
+      return held.then(() => functions.swap(...args));
+    }
+    const { limiter } = open({ ...functions, swap }, { deadlineMs: 50, onStoreError: "deny" });
+    // A check that expires before its swap is dropped.
+    while (!isSwapping) {
+      assert.equal((await limiter.check("ada")).allowed, false);
+      await turn();
+    }
     proceed();
     await until(
       () => calls.swap,

@@ -7,7 +7,6 @@ import { keyOf } from "../../support/replay.mjs";
 import { table } from "../../support/swap-table.mjs";
 
 const fixture = JSON.parse(readFileSync(new URL("../../../../tests/data/swap-format-1.json", import.meta.url), "utf8"));
-const deadlineMs = 60_000;
 
 for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
   // These tests create many stores from the same source text, as a request handler would.
@@ -16,7 +15,7 @@ for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
   test(`${build}: each check of the fixture reads the value before it, and writes its own`, async () => {
     for (const { why, limits, name, key, storage_key: storageKey, steps } of fixture.rate_limits) {
       const { rows, functions } = table();
-      const limiter = shared(limits, { name, store: swapStore(functions), deadlineMs, refusalMemoryMs: 0 });
+      const limiter = shared(limits, { name, store: swapStore(functions), refusalMemoryMs: 0 });
       for (const step of steps) {
         // Only a check can be given its time, so the values of other operations come from the fixture.
         if (step.op === "check") {
@@ -34,7 +33,7 @@ for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
     for (const { why, limit, lease_ms: leaseMs, name, key, storage_key: storageKey, steps } of fixture.reservations) {
       const { rows, functions } = table();
       const [{ id, stored_id: storedId }] = steps;
-      await concurrency(limit, { name, store: swapStore(functions), deadlineMs, leaseMs }).reserve(keyOf(key), { id });
+      await concurrency(limit, { name, store: swapStore(functions), leaseMs }).reserve(keyOf(key), { id });
       assert.deepEqual([...rows.keys()], [storageKey], why);
       assert.match(rows.get(storageKey).value, new RegExp(`^01[0-9a-f]+:01${storedId}`), why);
     }

@@ -9,8 +9,8 @@ import { startApi } from "../../support/paced-api.mjs";
 import { rollBackRequests } from "../../support/rolled-back.mjs";
 import { answersOf, LIMITS } from "../../support/store-calls.mjs";
 import { table } from "../../support/swap-table.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 
-const deadlineMs = 60_000;
 const times = (count, call) => Promise.all(Array.from({ length: count }, (_, index) => call(index)));
 const countAllowed = (decisions) => decisions.filter(({ allowed }) => allowed).length;
 
@@ -18,13 +18,13 @@ for (const [build, api] of builds) {
   // These tests create many stores from the same source text, as a request handler would.
   api.onWarning(() => {});
   const { concurrency, pacedFetch, shared, swapStore } = api;
-  const open = (limit, store, more) => shared(limit, { name: "api", store, deadlineMs, ...more });
+  const open = (limit, store, more) => shared(limit, { name: "api", store, ...more });
 
   test(`${build}: every operation answers as in memory`, async () => {
     for (const limit of LIMITS) {
       const store = swapStore(table(turn).functions);
       const answers = (options) => answersOf(api, limit, { name: "swapped", ...options }, { hasClear: false });
-      assert.deepEqual(await answers({ store, deadlineMs }), await answers({ store: "memory://" }));
+      assert.deepEqual(await answers({ store }), await answers({ store: "memory://" }));
     }
   });
 
@@ -87,7 +87,7 @@ for (const [build, api] of builds) {
       let allowed = 0;
       for (let request = 0; request < 12; request++) {
         const store = swapStore({ load: (key) => load(key), swap: (...args) => swap(...args) });
-        allowed += (await shared("sliding 5/hour", { name: "api", store, deadlineMs: 60_000 }).check("ada")).allowed;
+        allowed += (await shared("sliding 5/hour", { name: "api", store }).check("ada")).allowed;
       }
       console.log(allowed);`,
     );
@@ -141,7 +141,7 @@ for (const [build, api] of builds) {
 
   test(`${build}: a concurrency limit shares its leases and reservations`, async () => {
     const { load, swap } = table(turn).functions;
-    const options = { name: "jobs", deadlineMs, leaseMs: 3_600_000 };
+    const options = { name: "jobs", leaseMs: 3_600_000 };
     const [one, other] = await times(2, () =>
       concurrency(2, { ...options, store: swapStore({ load: (key) => load(key), swap }) }),
     );

@@ -69,13 +69,16 @@ for (const [name, { Limiter, ManualClock }] of builds) {
   });
 
   test(`${name}: a call whose timer a test runner has removed does not hold up later ones`, async (context) => {
-    const [left, later] = ["sliding 1/300ms", "sliding 1/310ms"].map((limit) => new Limiter(limit));
+    let nowMs = 0;
+    const [left, later] = ["sliding 1/30ms", "sliding 1/40ms"].map((limit) => new Limiter(limit, { clock: () => nowMs }));
     const fake = context.mock.method(globalThis, "setTimeout");
     fake.mock.mockImplementationOnce(() => 0);
     const twice = (limiter) => (limiter.check("ada"), limiter.consume("ada", forEver));
     const first = twice(left);
     await turn();
-    assert.deepEqual([(await twice(later)).allowed, (await first).allowed], [true, true]);
+    const second = twice(later);
+    nowMs = 40;
+    assert.deepEqual([(await second).allowed, (await first).allowed], [true, true]);
   });
 
   test(`${name}: a wait that is longer than the timeout fails at once, a shorter one after it`, async () => {
@@ -127,7 +130,7 @@ for (const [name, { Limiter, ManualClock }] of builds) {
   });
 
   test(`${name}: an abort ends the wait with the signal's reason, and leaves nothing behind`, async () => {
-    const limiter = new Limiter("1/day");
+    const limiter = new Limiter("1/366d");
     const decision = limiter.check("ada");
     const controller = new AbortController();
     const { signal } = controller;
@@ -164,7 +167,7 @@ for (const [name, { Limiter, ManualClock }] of builds) {
   });
 
   test(`${name}: close ends all that wait, and later calls`, async () => {
-    const limiter = new Limiter("1/day");
+    const limiter = new Limiter("1/366d");
     limiter.check("ada");
     const waits = Array.from({ length: 5 }, () => limiter.consume("ada", forEver));
     const closed = { code: "closed", number: 12, message: "the limiter is closed, so no call can wait for it" };
@@ -173,7 +176,7 @@ for (const [name, { Limiter, ManualClock }] of builds) {
     await Promise.all(rejected);
     await assert.rejects(limiter.consume("ada", forEver), closed);
     assert.equal(limiter.allow("bob"), true, "other calls go on");
-    const brief = new Limiter("1/day");
+    const brief = new Limiter("1/366d");
     brief.check("ada");
     const ended = assert.rejects(brief.consume("ada", forEver), { code: "disposed" });
     brief[Symbol.dispose]();
@@ -181,7 +184,7 @@ for (const [name, { Limiter, ManualClock }] of builds) {
   });
 
   test(`${name}: wrong arguments and too many waiters are errors`, async () => {
-    const limiter = new Limiter("1/day", { maxWaiters: 1 });
+    const limiter = new Limiter("1/366d", { maxWaiters: 1 });
     const wanted = "must be a number of milliseconds, or Infinity to wait for ever";
     for (const [given, message] of [
       [[undefined], /^options is undefined/],
@@ -193,7 +196,7 @@ for (const [name, { Limiter, ManualClock }] of builds) {
       [[{ timeoutMs: 1, signal: 5 }], "signal is 5, must be an AbortSignal"],
       [[{ timeout: 1 }], /^unknown option timeout/],
     ]) await assert.rejects(limiter.consume("ada", ...given), { message });
-    assert.throws(() => new Limiter("1/day", { maxWaiters: -1 }), { message: /^maxWaiters is -1, must be an integer/ });
+    assert.throws(() => new Limiter("1/366d", { maxWaiters: -1 }), { message: /^maxWaiters is -1, must be an integer/ });
     limiter.check("ada");
     const waits = assert.rejects(limiter.consume("ada", forEver), { code: "closed" });
     await assert.rejects(limiter.consume("ada", forEver), { code: "too_many_waiters", number: 13 });
@@ -209,7 +212,7 @@ for (const [name, { Limiter, ManualClock }] of builds) {
       limiter.check("ada");
       limiter.consume("ada", { timeoutMs: Infinity }).then(() => {
         console.log("granted");
-        const [daily, controller] = [new Limiter("1/day"), new AbortController()];
+        const [daily, controller] = [new Limiter("1/366d"), new AbortController()];
         daily.check("ada");
         daily.consume("ada", { cost: 1, timeoutMs: 2 ** 40, signal: controller.signal }).catch(() => console.log("aborted"));
         controller.abort();
@@ -234,10 +237,10 @@ test("a long wait has a timer of at most 2^31 - 1 ms", async () => {
   assert.equal(left, 0);
 });
 
-test("100,000 aborted waiters free their memory", { timeout: 60_000 }, () => {
+test("100,000 aborted waiters free their memory", () => {
   const program = `
     import { Limiter } from "ratelimit-rs";
-    const limiter = new Limiter("1/day", { maxWaiters: 100_000 });
+    const limiter = new Limiter("1/366d", { maxWaiters: 100_000 });
     limiter.check("ada");
     async function round(count) {
       const controller = new AbortController();
@@ -258,7 +261,7 @@ test("100,000 aborted waiters free their memory", { timeout: 60_000 }, () => {
 
 test("a refund in another thread wakes a waiter", async () => {
   const [[, { Limiter }]] = builds;
-  const limiter = new Limiter("1/day");
+  const limiter = new Limiter("1/366d");
   const decision = limiter.check("ada");
   const wait = limiter.consume("ada", forEver);
   const source = `

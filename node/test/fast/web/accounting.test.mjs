@@ -34,7 +34,9 @@ async function twoRoutes(first, second, plugin = {}) {
   return passed(app, "/a", "/b");
 }
 
-test("Fastify: routes share a named limit with or without a store, and applications do not", async () => {
+test("Fastify: routes share a named limit with or without a store, and applications do not", async (context) => {
+  // A dry run warns once a second.
+  context.mock.method(Date, "now", () => 5000);
   for (const limit of [THREE, () => THREE]) {
     const [named, unnamed] = [{ limit, name: `codes ${typeof limit}` }, { limit }];
     for (const plugin of [{}, {}, { store: "memory://" }]) assert.deepEqual(await twoRoutes(named, { ...named }, plugin), [3, 0]);

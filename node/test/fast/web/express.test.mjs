@@ -10,6 +10,8 @@ import { Limiter, ManualClock, shared } from "ratelimit-rs";
 import * as ours from "ratelimit-rs/express";
 import { seen, served, statuses } from "../../support/servers.mjs";
 import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
+import { deadlineMs } from "../../support/time.mjs";
+import { until } from "../../support/programs.mjs";
 
 function serve(context, middlewares, app = express()) {
   app.use(middlewares, (request, response) => {
@@ -112,7 +114,7 @@ test("resetKey reaches the views, limiters and middleware that a function return
     await limit.resetKey("127.0.0.1");
     assert.deepEqual(await statuses(app, "/", 2), [200, 429]);
   }
-  const counted = ours.rateLimit(() => "1/day", { name: "counted", store: () => 1 });
+  const counted = ours.rateLimit(() => "1/day", { name: "counted", store: () => 1, deadlineMs });
   await (await serve(context, counted)).ask("/");
   await counted.resetKey("127.0.0.1");
   expectWarnings(/^ignored_option: resetKey/);
@@ -142,11 +144,11 @@ test("a header that a login has replaced is the key, not what the client sent", 
   assert.deepEqual([await as("bob"), await as("eve")], [200, 429]);
 });
 
-test("an onDenied that does not answer causes a warning, and can still answer", { timeout: 20_000 }, async (context) => {
+test("an onDenied that does not answer causes a warning, and can still answer", async (context) => {
   let open;
   const app = await serve(context, ours.rateLimit("0/day", { onDenied: (_, response) => void (open = response) }));
   const asked = app.ask("/");
-  while (warnings.length === 0) await sleep(20, undefined, { signal: context.signal });
+  await until(() => warnings.length, Boolean);
   expectWarnings(/^wrong_result: onDenied/);
   open.send("late");
   assert.equal((await asked).body, "late");

@@ -7,6 +7,7 @@ import { Limiter } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { byHeader, byIp, rateLimit } from "ratelimit-rs/fastify";
 import { expectWarnings } from "../../support/web-warnings.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 
 const ONE = "sliding 1/day";
 const hello = async () => "hello";
@@ -51,7 +52,7 @@ for (const isAwaited of [true, false]) {
   }
 
   const asked = [];
-  each("routes have the store from the plugin, under their own names", { store: (key) => asked.push(key) }, async (app) => {
+  each("routes have the store from the plugin, under their own names", { store: (key) => asked.push(key), deadlineMs }, async (app) => {
     app.get("/a", limited("1/day"), hello).get("/b", limited({ limit: "1/day", name: "b" }), hello);
     assert.deepEqual(await statuses(app, "/a", "/b"), [200, 429]);
     assert.deepEqual(asked.map(decodeURIComponent), ["GET /a:127.0.0.1", "b:127.0.0.1"]);
@@ -103,7 +104,7 @@ for (const isAwaited of [true, false]) {
   });
 
   const stored = [];
-  each("nested plugins with max charge no counter of a store twice", { max: 99, store: (key) => stored.push(key) }, async (app) => {
+  each("nested plugins with max charge no counter of a store twice", { max: 99, store: (key) => stored.push(key), deadlineMs }, async (app) => {
     app.register(async (scope) => {
       await scope.register(rateLimit, { max: 99 });
       scope.get("/", hello).get("/a", limited({ max: 50 }), hello).get("/b", limited({ max: 50, name: "b" }), hello);

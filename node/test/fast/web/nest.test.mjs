@@ -1,5 +1,5 @@
 // What only Nest has: the module and its decorators. web-recipes.test.mjs has their usual use.
-import { Catch, Controller, Get, HttpException, Module, Next, UseGuards } from "@nestjs/common";
+import { All, Catch, Controller, Get, HttpException, Module, Next, UseGuards } from "@nestjs/common";
 import { APP_FILTER, NestFactory } from "@nestjs/core";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import assert from "node:assert/strict";
@@ -8,6 +8,7 @@ import { concurrency } from "ratelimit-rs/concurrency";
 import { RateLimit, RateLimitException, RateLimitModule, SkipRateLimit, rateLimit } from "ratelimit-rs/nest";
 import { served, statuses } from "../../support/servers.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 
 const [ONE, TWO] = ["sliding 1/day", "sliding 2/day"];
 const key = ({ user }) => user;
@@ -29,12 +30,18 @@ function controller(routes, ...own) {
 }
 
 for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new FastifyAdapter()]]]) {
-  /** Starts an application, and compares the statuses of each path. */
-  const each = (title, metadata, expected, ...warnings) => test(`Nest on ${name}: ${title}`, async (context) => {
+  async function start(context, metadata) {
     const nest = await NestFactory.create(Reflect.decorate([Module(metadata)], class {}), ...adapter(), { logger: false });
     await nest.init();
     await nest.getHttpAdapter().getInstance().ready?.();
-    const app = await served(context, nest.getHttpServer());
+    return served(context, nest.getHttpServer());
+  }
+
+  /** Starts an application, and compares the statuses of each path. */
+  const each = (title, metadata, expected, ...warnings) => test(`Nest on ${name}: ${title}`, async (context) => {
+    // A dry run warns once a second.
+    context.mock.method(Date, "now", () => 5000);
+    const app = await start(context, metadata);
     for (const [path, all] of Object.entries(expected)) assert.deepEqual(await statuses(app, `/${path}`, all.length), all, path);
     expectWarnings(...warnings);
   });
@@ -73,6 +80,21 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
       imports: hasModule ? [RateLimitModule.forRoot("0/day")] : [],
       controllers: [controller({ send: named() }), controller({ resend: named() })],
     }, { send: [200], resend: [429] });
+  }
+
+  for (const methods of [["GET", "POST"], ["POST", "GET"]]) {
+    test(`Nest on ${name}: each method of one handler has its own limits, if ${methods[0]} comes first`, async (context) => {
+      class Form {
+        handle() {}
+      }
+      const decorators = [All(), RateLimit(TWO, { methods: ["POST"] })];
+      Reflect.decorate(decorators, Form.prototype, "handle", Object.getOwnPropertyDescriptor(Form.prototype, "handle"));
+      const controllers = [Reflect.decorate([Controller()], Form)];
+      const app = await start(context, { imports: [RateLimitModule.forRoot(ONE)], controllers });
+      const found = {};
+      for (const method of methods) found[method] = await statuses(app, "/", 3, { method, json: method === "POST" ? {} : undefined });
+      assert.deepEqual(found, { GET: [200, 429, 429], POST: [200, 200, 429] });
+    });
   }
 
   each("perRoute counts by pattern", {
@@ -168,7 +190,7 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
   }, { a: [200, 200], b: [200, 200] });
 
   each("decorators have the store from the module", {
-    imports: [RateLimitModule.forRoot("1/day", { name: "all", store: (key) => (key.startsWith("Routes.b:") ? 9 : 1) })],
+    imports: [RateLimitModule.forRoot("1/day", { name: "all", store: (key) => (key.startsWith("Routes.b:") ? 9 : 1), deadlineMs })],
     controllers: [controller({ a: [], b: [RateLimit("5/day")] })],
   }, { a: [200, 200], b: [429] });
 

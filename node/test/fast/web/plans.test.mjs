@@ -7,6 +7,7 @@ import { runInNewContext } from "node:vm";
 import { ManualClock, redisThrough, shared } from "ratelimit-rs";
 import { decisions, rateLimit } from "ratelimit-rs/fetch";
 import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 
 const ONCE = "sliding 1/day";
 
@@ -20,7 +21,7 @@ async function statusesOf(plans, options) {
 
 test("a plan's onStoreError holds, whichever plan came first, in its own store or the middleware's", async () => {
   const store = redisThrough(() => Promise.reject(new Error("down")));
-  for (const [own, outer] of [[{ name: "own", store }, {}], [{}, { name: "outer", store }]]) {
+  for (const [own, outer] of [[{ name: "own", store, deadlineMs }, {}], [{}, { name: "outer", store, deadlineMs }]]) {
     const plans = ["allow", "deny", "local", "local", "allow"].map((onStoreError) => ({ limit: ONCE, onStoreError, ...own }));
     assert.deepEqual(await statusesOf(plans, outer), [200, 429, 200, 429, 200]);
   }
@@ -35,7 +36,7 @@ test("a plan's store option needs a store, which may be undefined as in developm
 test("plans that differ only in their store each use their own", async () => {
   const calls = [];
   const stores = [undefined, "memory://", () => calls.push("one"), () => calls.push("other")];
-  await statusesOf(stores.map((store) => ({ limit: "5/366d", name: "own", store })));
+  await statusesOf(stores.map((store) => ({ limit: "5/366d", name: "own", store, deadlineMs })));
   assert.deepEqual(calls, ["one", "other"]);
   assert.equal(await shared("5/366d", { name: "own", store: "memory://" }).remaining("ada"), 4);
 });
@@ -57,8 +58,8 @@ test("equal plans share a counter in memory, whatever their other options", asyn
 test("over a function store, a plan without its own name gets Python's suffix", async () => {
   const keys = [];
   const store = (key) => (keys.push(key), 1);
-  await statusesOf(["3/day", { limit: "100 per 15m" }, { limit: "3/day", name: "api" }], { name: "api", store });
-  for (const name of ["api-fixed-3-day", "api-fixed-100-15m", "api"]) await shared("1/day", { name, store }).check("ada");
+  await statusesOf(["3/day", { limit: "100 per 15m" }, { limit: "3/day", name: "api" }], { name: "api", store, deadlineMs });
+  for (const name of ["api-fixed-3-day", "api-fixed-100-15m", "api"]) await shared("1/day", { name, store, deadlineMs }).check("ada");
   assert.deepEqual(keys.slice(0, 3), keys.slice(3));
   assert.equal(new Set(keys).size, 3);
 });
@@ -68,7 +69,7 @@ test("plans whose store is built for each request warn, and do not stay in memor
   function plan() {
     const store = () => stores.length;
     stores.push(new WeakRef(store));
-    return { limit: "150/366d", store };
+    return { limit: "150/366d", store, deadlineMs };
   }
   const handler = rateLimit(plan, { name: "api", key: () => "ada" })(() => new Response());
   for (let call = 0; call < 150; call++) await handler(new Request("http://site/"));

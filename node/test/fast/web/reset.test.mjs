@@ -6,6 +6,7 @@ import { Limiter, redisThrough } from "ratelimit-rs";
 import { rateLimit as plugin, reset } from "ratelimit-rs/fastify";
 import { disableLimits, rateLimit } from "ratelimit-rs/fetch";
 import { frameworks, start, statuses } from "../../support/servers.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
 
 const FIVE = "sliding 5/day";
@@ -83,7 +84,7 @@ test("a reset that fails only warns", async () => {
     [failing(down), undefined, /^reset_failed: .*down/],
     [failing(assert.fail), undefined, /^reset_failed/],
   ]) {
-    const limit = rateLimit(given, { key, name: "login", store });
+    const limit = rateLimit(given, { key, name: "login", store, deadlineMs });
     assert.equal((await run(limit, limit.reset)).status, 200);
     assert.match(warnings.splice(0).at(-1).message, expected);
   }

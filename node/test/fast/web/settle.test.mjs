@@ -13,6 +13,7 @@ import { rateLimit as onHono } from "ratelimit-rs/hono";
 import { rateLimit as onNext } from "ratelimit-rs/next";
 import { frameworks, served, start } from "../../support/servers.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 
 const HUNDRED = "sliding 100/day";
 const key = () => "ada";
@@ -93,7 +94,7 @@ for (const [name, [entry]] of Object.entries(frameworks)) {
 test("an outer limit that was not rolled back keeps its headers", async () => {
   const down = redisThrough(() => Promise.reject(new Error("down")));
   for (const store of [() => 1, down]) {
-    const outer = rateLimit("5/366d", { key, name: "site", store });
+    const outer = rateLimit("5/366d", { key, name: "site", store, deadlineMs });
     const entry = async (inner) => (await ask(outer(rateLimit(inner, { key })(ok)))).headers.get("ratelimit").match(/"site";a=\d+/)?.[0];
     assert.equal(await entry("0/day"), await entry("1/day"));
   }
@@ -151,7 +152,7 @@ test("a settle that fails, or that the store cannot do, warns and leaves the res
   const own = new Limiter(HUNDRED);
   const failing = { policies: own.policies, check: (key) => own.check(key), settle: () => Promise.reject(new Error("down")) };
   for (const [limiter, warning] of [
-    [failing, /^refund_failed: .*down/], [shared("5/day", { name: "counted", store: () => 1 }), /^ignored_option: settle/],
+    [failing, /^refund_failed: .*down/], [shared("5/day", { name: "counted", store: () => 1, deadlineMs }), /^ignored_option: settle/],
   ]) {
     const limit = rateLimit(limiter, { key });
     assert.equal((await ask(limit((request) => limit.settle(request, 3).then(ok)))).status, 200);

@@ -7,10 +7,11 @@ import { rateLimit } from "ratelimit-rs/fetch";
 import { clearLimits, disableLimits, setClock } from "ratelimit-rs/testing";
 import { frameworks, start, statuses } from "../../support/servers.mjs";
 import { table } from "../../support/swap-table.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
 
 const ONCE = "sliding 1/day";
-const optionsOver = ({ functions }) => ({ name: "site", store: swapStore(functions), deadlineMs: 60_000 });
+const optionsOver = ({ functions }) => ({ name: "site", store: swapStore(functions), deadlineMs });
 const key = () => "ada";
 
 async function statusesOf(limited, ...plans) {

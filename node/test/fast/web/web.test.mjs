@@ -17,11 +17,11 @@ onWarning((warning) => warnings.push(warning));
 const key = () => "ada";
 
 for (const name of Object.keys(frameworks)) {
-  const each = (title, run) => test(`${name}: ${title}`, { timeout: 20_000 }, (context) => run((make) => start(context, name, make), context));
+  const each = (title, run) => test(`${name}: ${title}`, (context) => run((make) => start(context, name, make), context));
   const one = (limit, options, answer) => () => [{ path: "/", limits: [[limit, { key, ...options }]], answer }];
 
   each("exactly as many requests pass as the limit says, however many come at once", async (run) => {
-    const limiter = new Limiter("100/day");
+    const limiter = new Limiter("sliding 100/day");
     const app = await run(one(limiter, { key: async () => "ada" }));
     const agent = new Agent({ keepAlive: true, maxSockets: 20 });
     const all = await Promise.all(Array.from({ length: 300 }, () => app.ask("/", { agent })));
@@ -31,7 +31,7 @@ for (const name of Object.keys(frameworks)) {
   });
 
   each("HEAD has the fields and no body, allowed or refused", async (run) => {
-    const app = await run(one("1/day", {}, () => ({ headers: { "content-length": "5" } })));
+    const app = await run(one("sliding 1/day", {}, () => ({ headers: { "content-length": "5" } })));
     const allowed = await app.ask("/", { method: "HEAD" });
     assert.deepEqual([allowed.status, allowed.headers["content-length"], allowed.body], [200, "5", ""]);
     assert.match(allowed.headers.ratelimit, /a=0/);
@@ -48,7 +48,7 @@ for (const name of Object.keys(frameworks)) {
       await second;
       yield Buffer.from("two");
     }
-    const app = await run(one("9/day", {}, () => ({ body: parts })));
+    const app = await run(one("sliding 9/day", {}, () => ({ body: parts })));
     const request = httpRequest({ port: app.port }).end();
     const [response] = await once(request, "response");
     assert.equal(response.rawHeaders.filter((name) => name.toLowerCase() === "ratelimit").length, 1);
@@ -61,7 +61,7 @@ for (const name of Object.keys(frameworks)) {
   });
 
   each("a client that goes away leaves what was taken taken, and the server goes on", async (run) => {
-    const limiter = new Limiter("3/day");
+    const limiter = new Limiter("sliding 3/day");
     let reached;
     const isReached = new Promise((resolve) => (reached = resolve));
     const never = () => (reached(), new Promise(() => {}));
@@ -78,7 +78,7 @@ for (const name of Object.keys(frameworks)) {
 
   each("a handler that fails is answered with the fields, and what it took stays taken", async (run) => {
     const fail = () => { throw new Error("the handler failed"); };
-    const app = await run(one("2/day", {}, fail));
+    const app = await run(one("sliding 2/day", {}, fail));
     const { status, headers } = await app.ask("/");
     assert.equal(status, 500);
     if (name !== "fetch") assert.match(headers.ratelimit, /a=1/);
