@@ -45,8 +45,16 @@ BUILDS = {
         needs="cargo cc",
     ),
     "build-venv": steps.build(steps.venv("bench", "benches/requirements.txt"), needs="venv"),
+    # Through a link, as older checkouts have it, npm would delete the tests' packages.
+    "build-npm-peers": steps.build(
+        "[ ! -L benches/javascript/node_modules ] || rm benches/javascript/node_modules\n"
+        + steps.npm_ci("", "for-benchmarks", directory="benches/javascript"),
+        needs="node",
+    ),
     # Node.js looks for packages only in a program's directory and its parents.
-    "build-npm-link": steps.build("ln -sfn ../../node/test/node_modules benches/javascript/node_modules", "build-npm"),
+    "build-npm-link": steps.build(
+        "ln -sfn ../node/test/node_modules benches/node_modules", "build-npm build-npm-peers"
+    ),
     "build-database-clients": steps.build(
         steps.npm_ci("", "for-benchmarks", directory="benches/javascript/databases"), needs="node mariadbd"
     ),

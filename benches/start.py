@@ -7,7 +7,7 @@ from rounds import Side, compare
 
 
 def side(*command: str) -> Side:
-    return lambda: float(subprocess.check_output(command, cwd="node/test"))
+    return lambda: float(subprocess.check_output(command, cwd="benches/javascript"))
 
 
 def python(work: str) -> Side:

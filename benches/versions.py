@@ -29,7 +29,7 @@ def version(name: str) -> str:
     for file, between in PINS.items():
         if found := re.search(rf'[\s"]{re.escape(name + between)}([\d.]+)', (ROOT / file).read_text()):
             return found[1]
-    for directory in ("node/test", "node/test/runtimes", "benches/javascript/databases"):
+    for directory in ("benches/javascript", "node/test", "node/test/runtimes", "benches/javascript/databases"):
         if (manifest := ROOT / directory / "node_modules" / name / "package.json").exists():
             return str(json.loads(manifest.read_text())["version"])
     raise ValueError(f"the version of {name} is not known")

@@ -44,7 +44,8 @@ const REDIS_PEER = `${CLIENT} import { Ratelimit } from "@upstash/ratelimit";
 const WRANGLER = "wrangler@4.86.0";
 const DATE = "2026-04-01";
 
-const bundle = (program, ...conditions) => bundleWorker(program, { conditions, minify: true });
+const bundle = (program, ...conditions) =>
+  bundleWorker(program, { conditions, minify: true, resolveDir: import.meta.dirname });
 
 /** Returns the gzipped bytes that Wrangler would upload with its default settings. It contacts no server. */
 function upload(program) {

@@ -9,6 +9,7 @@ import { transformSync } from "esbuild";
 import { blocksOf, pagesOf, programOf } from "../support/pages.mjs";
 import { modules, project } from "../support/project.mjs";
 import { freePort, startRedis } from "../support/redis.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 
 const skip = process.platform !== "linux" && "NOT RUN: the manual's file store needs Linux";
 const test = (name, body) => anyTest(name, { skip }, body);
@@ -44,7 +45,7 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 const { node, folder: installed } = await project({});
 for (const name of ["prom-client", "@prometheus-io", "@opentelemetry"]) symlinkSync(join(modules, name), join(installed, "node_modules", name));
 for (const name of ["@anthropic-ai", "openai"]) symlinkSync(join(sdks, name), join(installed, "node_modules", name));
-const run = (text) => node("--input-type=module", "--eval", text);
+const run = (text) => node("--input-type=module", "--eval", addLongDeadlines(text));
 
 test("the JavaScript of every page runs", async () => {
   const pages = pagesOf("plain");
@@ -65,7 +66,6 @@ const TYPED = `
   import { rateLimit as fetchLimit } from "ratelimit-rs/fetch";
   import { rateLimit as honoLimit } from "ratelimit-rs/hono";
   import { rateLimit as koaLimit } from "ratelimit-rs/koa";
-  import { rateLimit as nextLimit } from "ratelimit-rs/next";
 
   const app = express();
   app.use(rateLimit("1/s"), rateLimit(new Limiter("1/s"), { key: [byIp(), byHeader("x-key"), (request) => request.ip] }));
@@ -89,10 +89,10 @@ const TYPED = `
   new Hono().use(honoLimit("1/s", { onDenied: (context) => context.json("slow down") }));
   const env = fetchLimit<{ readonly plan: string }>("1/s", { key: (_, env) => env.plan });
   const handler: (request: Request, env: { plan: string }) => Promise<Response> = env((request, env: { plan: string }) => new Response(request.url + env.plan));
-  const middleware = nextLimit("1/s", { key: (request) => request.nextUrl.host })();
-  console.log(handler, middleware);
+  console.log(handler);
 `;
 
+// runtimes/next-types.test.mjs has the case for Next.
 test("strict TypeScript accepts the types of every middleware", () => compile("typed.mts", TYPED));
 
 test("strict TypeScript accepts the pacing guide", () => {

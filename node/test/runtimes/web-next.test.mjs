@@ -9,10 +9,11 @@ import { shared } from "ratelimit-rs";
 import { startServer } from "../support/programs.mjs";
 import { freePort, startRedis } from "../support/redis.mjs";
 import { ask } from "../support/servers.mjs";
+import { deadlineMs } from "../support/time.mjs";
 
-const modules = join(import.meta.dirname, "../node_modules");
+const modules = join(import.meta.dirname, "node_modules");
 // Beside the installed packages, as in a workspace. Next would copy a link to them as a link.
-const folder = mkdtempSync(join(import.meta.dirname, "../next-app-"));
+const folder = mkdtempSync(join(import.meta.dirname, "next-app-"));
 const deployed = mkdtempSync(join(tmpdir(), "ratelimit-next-"));
 const redis = await startRedis();
 after(() => {
@@ -23,7 +24,7 @@ after(() => {
 const FILES = {
   "package.json": '{ "private": true }',
   "next.config.js": `module.exports = {
-    output: "standalone", outputFileTracingRoot: require("node:path").dirname(__dirname), serverExternalPackages: ["ratelimit-rs"],
+    output: "standalone", outputFileTracingRoot: require("node:path").join(__dirname, "../.."), serverExternalPackages: ["ratelimit-rs"],
     turbopack: {},
     // Only to save time.
     webpack: (config) => ({ ...config, cache: false, optimization: { ...config.optimization, minimize: false } }),
@@ -35,13 +36,13 @@ const FILES = {
   `,
   "app/login/route.js": `
     import { byIp, rateLimit } from "ratelimit-rs/next";
-    const limited = rateLimit("sliding 2/day", { name: "login", store: "${redis.url}", key: byIp({ trustedProxies: 1 }) });
+    const limited = rateLimit("sliding 2/day", { name: "login", store: "${redis.url}", deadlineMs: ${deadlineMs}, key: byIp({ trustedProxies: 1 }) });
     export const GET = limited(() => Response.json("welcome"));
   `,
   "app/open/route.js": 'export const dynamic = "force-dynamic"; export const GET = () => Response.json("hello");',
 };
 
-test("Next limits all requests by a middleware, and a route in Redis", { timeout: 300_000 }, async (context) => {
+test("Next limits all requests by a middleware, and a route in Redis", async (context) => {
   for (const [name, text] of Object.entries(FILES)) {
     mkdirSync(join(folder, name, ".."), { recursive: true });
     writeFileSync(join(folder, name), text);
@@ -53,7 +54,7 @@ test("Next limits all requests by a middleware, and a route in Redis", { timeout
   rmSync(folder, { recursive: true });
   const port = await freePort();
   const env = { PORT: port, HOSTNAME: "127.0.0.1" };
-  await startServer(context, process.execPath, [join(basename(folder), "server.js")], { cwd: deployed, env });
+  await startServer(context, process.execPath, [join("runtimes", basename(folder), "server.js")], { cwd: deployed, env });
   const get = (path, address) => ask(port, path, { headers: [["x-forwarded-for", `6.6.6.6, ${address}`]] });
   const answers = [];
   for (let index = 0; index < 3; index++) answers.push(await get("/login", "203.0.113.7"));
@@ -68,5 +69,5 @@ test("Next limits all requests by a middleware, and a route in Redis", { timeout
   const cors = [["x-forwarded-for", "203.0.113.7"], ["origin", "http://shop.test"], ["access-control-request-method", "GET"]];
   assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: cors })).status, 204, "a preflight is free");
   assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: [...cors, ["cookie", "a=1"]] })).status, 429);
-  assert.equal(await shared("sliding 2/day", { name: "login", store: redis.url }).remaining("203.0.113.8"), 1);
+  assert.equal(await shared("sliding 2/day", { name: "login", store: redis.url, deadlineMs }).remaining("203.0.113.8"), 1);
 });

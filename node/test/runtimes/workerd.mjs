@@ -7,9 +7,9 @@ import { Miniflare } from "miniflare";
 export { Miniflare };
 
 /** Returns the modules of a worker, the main one first. */
-export async function bundleWorker(contents, { conditions = [], minify = false } = {}) {
+export async function bundleWorker(contents, { conditions = [], minify = false, resolveDir = import.meta.dirname } = {}) {
   const { outputFiles } = await build({
-    stdin: { contents, resolveDir: import.meta.dirname }, outfile: join(import.meta.dirname, "worker.mjs"), write: false,
+    stdin: { contents, resolveDir }, outfile: join(import.meta.dirname, "worker.mjs"), write: false,
     bundle: true, format: "esm", conditions: ["workerd", "worker", "browser", ...conditions], loader: { ".wasm": "copy" },
     external: ["cloudflare:*"], logLevel: "warning", minify,
   });

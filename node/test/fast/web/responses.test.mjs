@@ -1,7 +1,6 @@
 // Responses and errors that an application reuses, and errors that onDenied throws.
 import { createAdaptorServer } from "@hono/node-server";
 import { Hono } from "hono";
-import { NextResponse } from "next/server.js";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Limiter, ManualClock } from "ratelimit-rs";
@@ -54,13 +53,6 @@ test("digits in a limit and in its name are sent unchanged", async () => {
 test("a symbol of another library is not taken for the body that @hono/node-server caches", async () => {
   const own = Object.assign(new Response("hello"), { [Symbol("cache")]: ["tag", "other"] });
   assert.equal(await (await rateLimit("1/day", { key })(() => own)(request())).text(), "hello");
-});
-
-test("Next: the copy of a NextResponse still has its cookies", async () => {
-  const own = NextResponse.next();
-  own.cookies.set("theme", "dark");
-  const { cookies, headers } = await onNext("1/day", { key })(() => own)(request());
-  assert.deepEqual([cookies.get("theme").value, headers.has("ratelimit"), own.headers.has("ratelimit")], ["dark", true, false]);
 });
 
 for (const [name, limited] of Object.entries(LIMITED)) {

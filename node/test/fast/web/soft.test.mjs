@@ -5,12 +5,9 @@ import { createServer } from "node:http";
 import { test } from "node:test";
 import express from "express";
 import { Hono } from "hono";
-import { NextResponse } from "next/server.js";
 import { Limiter } from "ratelimit-rs";
 import { rateLimit as onExpress } from "ratelimit-rs/express";
-import { rateLimit as onFetch } from "ratelimit-rs/fetch";
 import { rateLimit as onHono } from "ratelimit-rs/hono";
-import { rateLimit as onNext } from "ratelimit-rs/next";
 import { served, statuses } from "../../support/servers.mjs";
 
 const [HARD, SOFT] = ["sliding 3/day", "sliding 1/day"];
@@ -92,25 +89,4 @@ test("Express: a denial is rolled back although its client has left", async (con
   await assert.rejects(app.ask("/401"));
   await ended;
   assert.equal(outer.remaining("ada"), 3);
-});
-
-test("Next: a denied request is charged only if it continues to a route", async () => {
-  for (const [onDenied, remaining] of [
-    [() => NextResponse.next(), 0],
-    [() => NextResponse.rewrite("http://site/captcha"), 0],
-    [() => NextResponse.rewrite("http://site/denied", { status: 429 }), 2],
-    [() => new Response("slow down"), 2],
-  ]) {
-    const outer = new Limiter(HARD);
-    const middleware = onNext(outer, { key, name: "login" })(onNext(SOFT, { key, onDenied })());
-    for (let count = 0; count < 3; count++) await middleware(new Request("http://site/"));
-    assert.equal(outer.remaining("ada"), remaining, String(onDenied));
-  }
-});
-
-test("fetch: a request that continues to a route of Next stays charged", async () => {
-  const outer = new Limiter(HARD);
-  const handler = onFetch(outer, login)(onFetch("0/day", { key, onDenied: () => NextResponse.next() })(assert.fail));
-  await handler(new Request("http://site/"));
-  assert.equal(outer.remaining("ada"), 2);
 });

@@ -1,0 +1,43 @@
+// The middleware with Next's own class of responses.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NextResponse } from "next/server.js";
+import { Limiter } from "ratelimit-rs";
+import { rateLimit as onFetch } from "ratelimit-rs/fetch";
+import { rateLimit as onNext } from "ratelimit-rs/next";
+
+const [HARD, SOFT] = ["sliding 3/day", "sliding 1/day"];
+const key = () => "ada";
+const login = { key, name: "login", refundIf: (status) => status === 200 };
+const request = () => new Request("http://site/");
+
+test("Next: the copy of a NextResponse still has its cookies", async () => {
+  const own = NextResponse.next();
+  own.cookies.set("theme", "dark");
+  const { cookies, headers } = await onNext("1/day", { key })(() => own)(request());
+  assert.deepEqual(
+    [cookies.get("theme").value, headers.has("ratelimit"), own.headers.has("ratelimit")],
+    ["dark", true, false],
+  );
+});
+
+test("Next: a denied request is charged only if it continues to a route", async () => {
+  for (const [onDenied, remaining] of [
+    [() => NextResponse.next(), 0],
+    [() => NextResponse.rewrite("http://site/captcha"), 0],
+    [() => NextResponse.rewrite("http://site/denied", { status: 429 }), 2],
+    [() => new Response("slow down"), 2],
+  ]) {
+    const outer = new Limiter(HARD);
+    const middleware = onNext(outer, { key, name: "login" })(onNext(SOFT, { key, onDenied })());
+    for (let count = 0; count < 3; count++) await middleware(request());
+    assert.equal(outer.remaining("ada"), remaining, String(onDenied));
+  }
+});
+
+test("fetch: a request that continues to a route of Next stays charged", async () => {
+  const outer = new Limiter(HARD);
+  const handler = onFetch(outer, login)(onFetch("0/day", { key, onDenied: () => NextResponse.next() })(assert.fail));
+  await handler(request());
+  assert.equal(outer.remaining("ada"), 2);
+});
