@@ -23,7 +23,7 @@ mutants: ## List small changes of core that no test finds. Hours, or a part with
 mutants-driver: ## The same for failure handling, judged by the simulation. Hours, or a part with ARGS='--shard 0/9'
 	@$(INSTALL_MUTANTS)
 	@mkdir -p $(TARGET)
-	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants_driver.toml --output $(TARGET) --timeout 180 \
+	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants_driver.toml --output $(TARGET) --timeout 240 \
 		--sharding round-robin $(addprefix --cargo-arg=--test=,api simulation) $(or $(ARGS),--shard 0/1) || [ $$? = 3 ]
 
 fuzz: ## Test core, the C functions and the cluster's frames with random input, SECONDS_EACH (60) seconds for each target
@@ -61,14 +61,14 @@ host-kills: ## Kill 1,000 processes that share a limit, and check that nothing i
 	$(CARGO) test --locked --release --package ratelimit-host --test host -- --ignored --nocapture a_thousand
 
 simulate: export SEEDS := $(or $(SEEDS),$(if $(RATELIMIT_SEED),1,100000))
-simulate: ## Simulate store failures with 100,000 new seeds, or SEEDS of them. RATELIMIT_SEED repeats one
-	$(CARGO) test --locked --release $(CORE) --test simulation invariants -- --nocapture
+simulate: ## Simulate store failures and leases with 100,000 new seeds, or SEEDS of them. RATELIMIT_SEED repeats one
+	$(CARGO) test --locked --release $(CORE) --test simulation -- invariants leases::seeded
 
 simulate-cluster: export SIMULATIONS := $(or $(SIMULATIONS),5000)
 simulate-cluster: ## Simulate 5,000 clusters with faults, or as many as SIMULATIONS says
 	$(CARGO) test --locked --release --package ratelimit-cluster --lib simulation
 
-search-web: build-wheel build-npm build-c build-examples ## Send 4,000 generated requests from new seeds, or REQUESTS, to each framework or those in ARGS
+search-web: build-venv-all build-wheel build-npm build-c build-examples ## Send 4,000 generated requests from new seeds, or REQUESTS, to each framework or those in ARGS
 	WEB_PREFIX="$(abspath $(TARGET))/prefix" $(PYTHON) tests/web/run.py --new --requests $(or $(REQUESTS),4000) $(ARGS)
 
 soak: build-wheel ## Pause and kill stores and processes for two minutes; SOAK='--seconds 1200 --seed 7' for more

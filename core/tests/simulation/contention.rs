@@ -5,10 +5,9 @@
 use crate::history::{CallRecord, History};
 use crate::random::Random;
 use crate::scenario::{Action, Fault, Handle, MANY_KEYS, Options, Outage, Part, START_MS, Scenario, StoreKind, Verb};
-use crate::{reports, variable, world};
+use crate::{reports, seeds, world};
 use ratelimit_core::Policy;
 use ratelimit_core::driver::OnFailure;
-use std::panic::{RefUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 const MINUTE_MS: u64 = 60_000;
@@ -20,12 +19,8 @@ struct Workload {
 
 impl Workload {
     /// Runs a test with each seed.
-    fn each(count: u64, test: impl Fn(Workload) + RefUnwindSafe) {
-        let first = variable("RATELIMIT_SEED");
-        let (count, first) = (variable("SEEDS").or(first.map(|_| 1)).unwrap_or(count), first.unwrap_or(0));
-        for seed in first..first + count {
-            assert!(catch_unwind(|| test(Workload::new(Random(seed)))).is_ok(), "RATELIMIT_SEED={seed} fails");
-        }
+    fn each(count: u32, test: impl Fn(Workload)) {
+        seeds::run(0..count, |seed| test(Workload::new(Random(seed))));
     }
 
     fn new(mut random: Random) -> Workload {

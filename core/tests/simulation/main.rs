@@ -17,6 +17,7 @@ mod leases;
 mod network;
 mod random;
 mod scenario;
+mod seeds;
 mod stalls;
 mod swap;
 mod world;
@@ -26,7 +27,6 @@ use random::Random;
 use ratelimit_testkit::sample;
 use scenario::{FAULTS, Fault, SWAP_FAULTS, Scenario, VERBS, Verb};
 use std::collections::{BTreeMap, BTreeSet};
-use std::panic::catch_unwind;
 use std::sync::Arc;
 
 /// The number of fixed seeds. Together they hit every verb with every fault.
@@ -86,23 +86,17 @@ fn check_seeds(
     verbs: &[Verb],
     faults: &[Fault],
 ) {
-    let (first, count) = match (variable("RATELIMIT_SEED"), variable("SEEDS")) {
-        (None, None) => (0, sampled.into()),
-        (None, Some(count)) => (ratelimit_testkit::seed() * 1_000_000, count),
-        (Some(seed), count) => (seed, count.unwrap_or(1)),
-    };
-    println!("seeds {first} to {}", first + count - 1);
     let mut covered = BTreeSet::new();
-    for seed in first..first + count {
-        let run = catch_unwind(|| simulate(new_scenario, seed, |history| (reports(history), coverage(history))));
-        let (reports, coverage) = run.unwrap_or_else(|_| panic!("RATELIMIT_SEED={seed} panics"));
+    seeds::run(0..sampled, |seed| {
+        let (reports, coverage) = simulate(new_scenario, seed, |history| (reports(history), coverage(history)));
         reports.iter().for_each(|(rule, report)| println!("\ninvariant {rule}\nRATELIMIT_SEED={seed}\n{report}"));
         assert!(reports.is_empty(), "RATELIMIT_SEED={seed} violates {:?}", reports.keys());
         covered.extend(coverage);
-    }
+    });
     let pairs = verbs.iter().flat_map(|verb| faults.iter().map(|fault| (*verb, *fault)));
     let missing: Vec<_> = pairs.filter(|pair| !covered.contains(pair)).collect();
-    assert!(count < fixed_seeds.into() || missing.is_empty(), "never occurred: {missing:?}");
+    let has_run_all = seeds::are_fixed() && sampled == fixed_seeds;
+    assert!(!has_run_all || missing.is_empty(), "never occurred: {missing:?}");
 }
 
 fn verbs_except(excluded: &[Verb]) -> Vec<Verb> {

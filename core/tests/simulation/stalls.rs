@@ -4,10 +4,9 @@ use crate::history::{CallRecord, CallResult, History};
 use crate::network::Network;
 use crate::random::Random;
 use crate::scenario::{Action, Fault, Handle, MANY_KEYS, Options, Part, START_MS, Scenario, StoreKind, Verb};
-use crate::{reports, variable, world};
+use crate::{reports, seeds, world};
 use ratelimit_core::Policy;
 use ratelimit_core::driver::{Call, OnFailure};
-use std::panic::{RefUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 /// How long a stalled call is not polled.
@@ -25,28 +24,19 @@ pub(crate) fn strikes(network: &mut Network, call: &CallRecord) -> bool {
 }
 
 /// Runs what `change` makes of each seed's scenario. It must satisfy `judge` and the other invariants.
-fn each(
-    count: u64,
-    change: impl Fn(&mut Scenario, &mut Random) + RefUnwindSafe,
-    judge: impl Fn(&History<'_>) + RefUnwindSafe,
-) {
-    let first = variable("RATELIMIT_SEED");
-    let count = variable("SEEDS").or(first.map(|_| 1)).unwrap_or(count);
-    for seed in (first.unwrap_or(0)..).take(count.try_into().unwrap()) {
-        let run = catch_unwind(|| {
-            let mut random = Random(seed);
-            let mut scenario = Scenario::new(&mut random);
-            scenario.faults.push(Fault::StalledCaller);
-            change(&mut scenario, &mut random);
-            let scenario = Arc::new(scenario);
-            let history = world::run(&scenario, random);
-            if let Some((rule, report)) = reports(&history).pop_first() {
-                panic!("invariant {rule}\n{report}");
-            }
-            judge(&history);
-        });
-        assert!(run.is_ok(), "RATELIMIT_SEED={seed} fails");
-    }
+fn each(count: u32, change: impl Fn(&mut Scenario, &mut Random), judge: impl Fn(&History<'_>)) {
+    seeds::run(0..count, |seed| {
+        let mut random = Random(seed);
+        let mut scenario = Scenario::new(&mut random);
+        scenario.faults.push(Fault::StalledCaller);
+        change(&mut scenario, &mut random);
+        let scenario = Arc::new(scenario);
+        let history = world::run(&scenario, random);
+        if let Some((rule, report)) = reports(&history).pop_first() {
+            panic!("invariant {rule}\n{report}");
+        }
+        judge(&history);
+    });
 }
 
 /// Makes twelve waiters compete for two limits of 10 a second, in a healthy store that can be slower than a pass.

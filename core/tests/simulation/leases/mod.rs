@@ -19,11 +19,11 @@ mod waiting;
 mod world;
 
 use crate::random::Random;
-use crate::variable;
+use crate::seeds;
 use process::Process;
 use ratelimit_core::driver::OnFailure;
+use ratelimit_testkit::sample;
 use rules::calls::CallKind;
-use std::panic::catch_unwind;
 use world::{LEASE_MS, SWAP, Setup, StoreKind, World};
 
 fn new_setup(random: &mut Random) -> Setup {
@@ -94,18 +94,12 @@ fn simulate(mut world: World) {
     assert!(functions.all(|functions| functions.store.queue.is_idle()), "the swap store's queue is not empty");
 }
 
-fn check_seeds(new_world: fn(u64) -> World, count: u64) {
-    let seeds = variable("RATELIMIT_SEED").map_or(0..variable("LEASE_SEEDS").unwrap_or(count), |seed| seed..seed + 1);
-    let failed: Vec<_> = seeds.filter(|seed| catch_unwind(|| simulate(new_world(*seed))).is_err()).take(10).collect();
-    assert!(failed.is_empty(), "replay with RATELIMIT_SEED, one of {failed:?}");
-}
-
 #[test]
 fn seeded_runs_keep_the_limit_and_lose_no_place() {
-    check_seeds(new_world, 45);
+    seeds::run(0..sample(400), |seed| simulate(new_world(seed)));
 }
 
 #[test]
 fn seeded_runs_keep_the_rules_in_the_swap_store() {
-    check_seeds(new_swap_world, 9);
+    seeds::run(0..sample(100), |seed| simulate(new_swap_world(seed)));
 }

@@ -1,11 +1,11 @@
 //! Prints the events of a run when one seed is replayed.
 
 use super::link::{Command, Event};
-use crate::variable;
+use crate::seeds;
 use ratelimit_core::driver::{Query, Reply};
 use std::sync::LazyLock;
 
-static IS_REPLAY: LazyLock<bool> = LazyLock::new(|| variable("RATELIMIT_SEED").is_some());
+static IS_REPLAY: LazyLock<bool> = LazyLock::new(seeds::is_replay);
 
 #[allow(clippy::print_stdout, reason = "tests")]
 pub(super) fn trace(now_ms: u64, process: usize, describe: impl FnOnce() -> String) {

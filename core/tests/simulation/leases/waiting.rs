@@ -4,7 +4,7 @@ use super::link::Request;
 use super::task::Driven;
 use super::world::{ANONYMOUS, CLIENT, KEY, LEASE_MS, PLAIN, SERVER, Setup, World};
 use crate::random::Random;
-use crate::variable;
+use crate::seeds;
 use std::time::Duration;
 
 #[test]
@@ -23,7 +23,7 @@ fn a_queue_drains_although_calls_arrive_faster_than_round_trips() {
 
 #[test]
 fn waiters_that_check_together_are_served_in_order() {
-    for seed in 0..variable("LEASE_SEEDS").unwrap_or(10) {
+    seeds::run(0..10, |seed| {
         let mut world =
             World::new(Random(seed), Setup { reorders: seed % 2 == 1, ..PLAIN }, &[CLIENT, SERVER, ANONYMOUS]);
         for call in 0..150 {
@@ -38,8 +38,8 @@ fn waiters_that_check_together_are_served_in_order() {
             }
         }
         world.run_for(1_000);
-        assert_eq!(world.used(), 0, "seed {seed}");
-    }
+        assert_eq!(world.used(), 0);
+    });
 }
 
 #[test]
