@@ -1,17 +1,23 @@
-"""Starts servers for the tests, on free ports."""
+"""Selects the tests, keeps real time from failing them, and starts their servers on free ports."""
 
 import asyncio
 import gc
+import os
 import shutil
 import signal
 import sys
 import time
 from collections.abc import Callable, Generator, Iterator
+from importlib.util import find_spec
+from pathlib import Path
 
 import pytest
 import redis_server
+from deadlines import LONG_MS, keyword_defaults
 from redis import Redis as Client
 
+HERE = Path(__file__).parent
+HAS_ALL_REQUIREMENTS = find_spec("rest_framework") is not None
 PATIENCE_S = 60
 Redis = redis_server.Server
 free_port = redis_server.free_port
@@ -26,6 +32,18 @@ def pytest_configure() -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
+def pytest_ignore_collect(collection_path: Path) -> bool | None:
+    # pytest does not ask about a path on its command line, so `pytest tests/web` fails without the packages.
+    if collection_path == HERE / "web" and not HAS_ALL_REQUIREMENTS:
+        return True
+    return None
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    if not HAS_ALL_REQUIREMENTS and "tests/web" not in (config.option.ignore or []):
+        terminalreporter.write_line("NOT RUN: tests/web needs `pip install -r requirements-all.txt`", yellow=True)
+
+
 def pytest_collection_finish() -> None:
     # Otherwise each full garbage collection traverses the vectors and every imported framework.
     gc.freeze()
@@ -34,6 +52,10 @@ def pytest_collection_finish() -> None:
 def pytest_itemcollected(item: pytest.Item) -> None:
     if "postgres" in getattr(item, "fixturenames", ()):
         item.add_marker("postgres")
+    if item.get_closest_marker("burst"):
+        if "burst" not in item.config.option.markexpr:
+            item.add_marker(pytest.mark.skip(reason="runs with `-m burst`"))
+        return
     markers = [name for name in ("postgres", "slow") if item.get_closest_marker(name)]
     is_selected = any(name in item.config.option.markexpr for name in markers)
     if markers and not (is_selected or item.config.getoption("all", False)):
@@ -59,10 +81,26 @@ async def eventually(is_so: Callable[[], bool]) -> None:
         await asyncio.sleep(0.005)
 
 
-def stay_in_one_minute(seconds: float) -> None:
-    """Waits for the next minute if this one ends within `seconds`. For examples with a fixed window."""
-    while time.time() % 60 > 60 - seconds:
+def stay_in_one_window(window_s: int, needed_s: int) -> None:
+    """Waits for the next fixed window if this one ends within `needed_s`."""
+    while time.time() % window_s > window_s - needed_s:
         time.sleep(0.05)
+
+
+def pytest_runtest_setup() -> None:
+    # Many tests count in fixed windows of a day or longer, which end at midnight in UTC.
+    stay_in_one_window(86_400, PATIENCE_S)
+
+
+@pytest.fixture(autouse=True)
+def long_deadline(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Lets no limiter time out, here or in a subprocess, unless its test sets `deadline_ms` or is a burst test."""
+    with pytest.MonkeyPatch.context() as patch:
+        if not request.node.get_closest_marker("burst"):
+            for defaults in keyword_defaults():
+                patch.setitem(defaults, "deadline_ms", LONG_MS)
+            patch.setenv("PYTHONPATH", str(HERE / "startup"), prepend=os.pathsep)
+        yield
 
 
 def run_redis() -> Iterator[Redis]:

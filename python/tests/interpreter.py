@@ -21,6 +21,14 @@ def said(program: str, *options: str) -> str:
     return done.stdout + done.stderr
 
 
+def printed(program: str, *options: str) -> str:
+    """Like `said`, without the log. For programs in which a stall causes a warning, such as that of a lost lease."""
+    done = run(program, *options)
+    assert done.returncode == 0, done.stderr
+    assert "Traceback" not in done.stderr, done.stderr
+    return done.stdout
+
+
 def is_waiting(thread: threading.Thread) -> bool:
     """Returns whether a thread sleeps in a blocking call of a limiter."""
     frame = sys._current_frames().get(thread.ident or 0)

@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
+from membership import wait_for_peer
 from world import WAYS, World, cases, fits
 
 import ratelimit
@@ -112,7 +113,8 @@ def hold(one: ratelimit.Concurrency, other: ratelimit.Concurrency) -> None:
 def share_in_cluster() -> None:
     leader = ratelimit.Cluster.join([], listen="127.0.0.1:0")
     ratelimit.shared("1/day", name="ready", store=leader).ready(TIMEOUT_S)
-    member = ratelimit.Cluster.join([str(leader.status().leader)], listen="127.0.0.1:0")
+    member = ratelimit.Cluster.join([leader.address], listen="127.0.0.1:0")
+    wait_for_peer(member)
     share(leader, member)
     member.leave()
     leader.leave()

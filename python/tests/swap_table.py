@@ -7,9 +7,6 @@ from uuid import uuid4
 
 from ratelimit import SharedLimiter, SwapStore, shared, swap_store
 
-LONG_MS = 60_000
-"""A deadline that no load on the machine reaches."""
-
 
 class Table:
     """Records each call of `load` and `swap`, and runs `hook(name)` before it."""
@@ -53,4 +50,4 @@ class Table:
 
 
 def limit_in(store: SwapStore, policies: Any = "sliding 5/day", **options: Any) -> SharedLimiter:
-    return shared(policies, store=store, **{"name": uuid4().hex, "deadline_ms": LONG_MS, **options})
+    return shared(policies, store=store, **{"name": uuid4().hex, **options})

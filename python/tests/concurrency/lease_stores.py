@@ -15,7 +15,7 @@ HOUR_MS = 3_600_000
 
 
 def create(limit: int, store: Any, **options: Any) -> Concurrency:
-    return Concurrency(limit, name=uuid4().hex, store=store, deadline_ms=30_000, **options)
+    return Concurrency(limit, name=uuid4().hex, store=store, **options)
 
 
 def store_of(request: pytest.FixtureRequest) -> Any:

@@ -13,7 +13,7 @@ from typing import Any
 import anyio
 import pytest
 from conftest import Redis, eventually, free_port
-from interpreter import said
+from interpreter import printed, said
 from lease_stores import POSTGRES, create, store_of
 from prometheus_client import CollectorRegistry
 from redis import Redis as Client
@@ -195,7 +195,7 @@ def test_a_sync_client_renews_in_parallel_and_leaves_room_for_calls(client: Clie
     jobs = create(100, redis_through(send, max_concurrency=4), lease_ms=1000)
     with ExitStack() as held:
         for _ in range(20):
-            held.enter_context(jobs.hold("ada"))
+            held.enter_context(jobs.hold("ada", timeout=60))
         held.callback(may_reply.set)
         asyncio.run(eventually(lambda: len(senders) >= 3))
         asyncio.run(eventually(lambda: jobs.in_flight("ada") == 0))
@@ -223,22 +223,22 @@ def test_a_forked_child_has_only_its_own_leases(redis: Redis, store: str) -> Non
     program = f"""
         import os, time, ratelimit, redis
         url = {redis.url!r}
-        long, short = (ratelimit.Concurrency(1, name=str(os.getpid()), store={store}, lease_ms=ms, deadline_ms=30_000)
+        long, short = (ratelimit.Concurrency(1, name=str(os.getpid()), store={store}, lease_ms=ms)
             for ms in (3_600_000, 1000))
-        with long.hold("ada"), short.hold("ada"):
+        with long.hold("ada"), short.hold("ada", timeout=60):
             if os.fork():
                 os.wait()
                 with short.hold("child", timeout=30):
                     print(long.in_flight("ada"), flush=True)
                 os._exit(0)
-        with short.hold("child"):
+        with short.hold("child", timeout=60):
             time.sleep(1.1)
             while not short.in_flight("child"):
                 time.sleep(0.01)
             print("renewed", flush=True)
             os._exit(0)
     """
-    assert said(program, "-Wignore").split() == ["renewed", "1"]
+    assert printed(program, "-Wignore").split() == ["renewed", "1"]
 
 
 def test_greenlets_wait_for_each_other_and_exit_with_leases(redis: Redis) -> None:
@@ -247,7 +247,7 @@ def test_greenlets_wait_for_each_other_and_exit_with_leases(redis: Redis) -> Non
         import gevent, ratelimit, redis
         url, kept = {redis.url!r}, []
         for store in None, url, ratelimit.redis_through(redis.Redis.from_url(url).execute_command):
-            jobs = ratelimit.Concurrency(1, name="green", store=store, lease_ms=3_600_000, deadline_ms=30_000)
+            jobs = ratelimit.Concurrency(1, name="green", store=store, lease_ms=3_600_000)
             work = jobs.hold("ada", timeout=30)(lambda seconds: gevent.sleep(seconds) or jobs.in_flight("ada"))
             holder = gevent.spawn(work, 600)
             while not jobs.stats().allowed:

@@ -62,7 +62,7 @@ def test_an_exit_waits_for_a_release_in_flight(own_redis: Redis, last_line: str)
             process.wait(0.5)
         client.client_unpause()
         assert process.wait(PATIENCE_S) == 0
-    jobs = Concurrency(1, name="jobs", store=own_redis.url, lease_ms=HOUR_MS, deadline_ms=30_000)
+    jobs = Concurrency(1, name="jobs", store=own_redis.url, lease_ms=HOUR_MS)
     assert jobs.reserve("ada", id="next")
 
 

@@ -95,7 +95,7 @@ def test_a_reservation_outlives_its_process_and_another_one_releases_it(store: s
     jobs, names = create(3, store, lease_ms=HOUR_MS), ["", "é\0🙂", "long" * 100_000]
     program = f"""
         import ratelimit
-        jobs = ratelimit.Concurrency(3, name={jobs.name!r}, store={store!r}, lease_ms={HOUR_MS}, deadline_ms=30_000)
+        jobs = ratelimit.Concurrency(3, name={jobs.name!r}, store={store!r}, lease_ms={HOUR_MS})
         print(*(jobs.reserve("team", id=name).remaining for name in ["", "é\\0🙂", "long" * 100_000]))
     """
     assert said(program).splitlines()[0] == "2 1 0"
@@ -141,7 +141,7 @@ def test_the_test_helpers_disable_and_clear_reservations(store: Any) -> None:
 
 def test_a_group_reserves_in_the_store_of_its_later_configuration(redis: Redis) -> None:
     limits, name = Limits(store="memory://"), uuid4().hex
-    jobs = limits.concurrency(1, name=name, lease_ms=HOUR_MS, deadline_ms=30_000)
+    jobs = limits.concurrency(1, name=name, lease_ms=HOUR_MS)
     wider = jobs.with_limit(2)
     limits.configure(enabled=False)
     assert [jobs.reserve("team", id=name).allowed for name in "xy"] == [True, True]
@@ -150,7 +150,7 @@ def test_a_group_reserves_in_the_store_of_its_later_configuration(redis: Redis) 
     limits.configure(store=redis.url)
     assert [jobs.reserve("team", id=name).allowed for name in "ab"] == [True, False]
     assert asyncio.run(wider.areserve("team", id="b"))
-    assert Concurrency(1, name=name, store=redis.url, lease_ms=HOUR_MS, deadline_ms=30_000).release("team", id="a")
+    assert Concurrency(1, name=name, store=redis.url, lease_ms=HOUR_MS).release("team", id="a")
     assert jobs.in_flight("team") == 1
 
 

@@ -70,7 +70,7 @@ def test_jobs_that_end_during_a_restart_free_their_places(server: Restartable) -
 WAITER = """
     import logging, sys, ratelimit
     logging.basicConfig(stream=sys.stdout, format="%(levelname)s")
-    jobs = ratelimit.Concurrency(2, name="jobs", store=sys.argv[1], lease_ms=3_600_000, deadline_ms=30_000)
+    jobs = ratelimit.Concurrency(2, name="jobs", store=sys.argv[1], lease_ms=3_600_000)
     with jobs.hold("team", timeout=None) as decision:
         print("admitted by", decision.decided_by, "beside", jobs.in_flight("team") - 1)
 """
@@ -87,7 +87,7 @@ def wait_for_denials(url: str, count: int) -> None:
 
 
 def test_a_restart_admits_no_waiter(own_redis: Redis, tmp_path: Path) -> None:
-    jobs = Concurrency(2, name="jobs", store=own_redis.url, lease_ms=HOUR_MS, deadline_ms=30_000)
+    jobs = Concurrency(2, name="jobs", store=own_redis.url, lease_ms=HOUR_MS)
     command = [sys.executable, "-u", "-c", textwrap.dedent(WAITER), own_redis.url]
     with ExitStack() as stack, jobs.hold("team"):
         with jobs.hold("team"):

@@ -5,6 +5,7 @@ periods. Run as a program it plays them with the package that this Python has, a
 """
 
 import json
+import os
 import random
 import threading
 import time
@@ -223,7 +224,7 @@ def threads_are_granted_exactly_the_calls(package, clock):
 
 
 def any_walk_of_the_clock_gives_the_same(package, clock):
-    dice = random.Random(20_240_229)
+    dice = random.Random(int(os.environ.get("RATELIMIT_SEED") or 20_240_229))
     seen = []
     for _ in range(20):
         calls, period = dice.choice([1, 2, 3, 7]), dice.choice([0.25, 1, 3.5, 60, 1e-3])

@@ -56,8 +56,9 @@ def test_an_async_function_sleeps_without_stopping_the_others() -> None:
     async def run() -> list[str]:
         done: list[str] = []
 
+        # Time passes only when the other task has run three times.
         @ratelimit.sleep_and_retry
-        @ratelimit.limits(calls=1, period=0.2)
+        @ratelimit.limits(calls=1, period=0.01, clock=lambda: done.count("meanwhile") // 3)
         async def call() -> None:
             done.append("called")
 
@@ -103,7 +104,7 @@ def test_a_fork_during_a_call_in_another_thread_does_not_block_the_child() -> No
         inside.wait()
         child = os.fork()
         if child == 0:
-            signal.alarm(5)
+            signal.alarm(60)
             os._exit(call())
         print("child", os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
         go.set()

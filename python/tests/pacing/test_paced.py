@@ -338,16 +338,16 @@ def test_a_task_that_is_cancelled_while_it_waits_takes_and_sends_nothing(api: Ap
 
 
 @pytest.mark.parametrize("is_cancelled", [False, True])
-def test_a_store_that_hangs_in_the_block_loses_no_response(redis: Redis, is_cancelled: bool) -> None:
+def test_a_store_that_hangs_in_the_block_loses_no_response(own_redis: Redis, is_cancelled: bool) -> None:
     async def main() -> None:
         def reply(_: httpx.Request) -> httpx.Response:
-            stack.enter_context(redis.stopped())
+            stack.enter_context(own_redis.stopped())
             if is_cancelled:
                 asyncio.get_running_loop().call_soon(task.cancel)
             return response
 
-        limiter = shared("100/day", name=f"hangs-{is_cancelled}", store=redis.url, on_store_error="local")
-        # An earlier test may have left this server's circuit breaker open, and then nothing would wait.
+        deadline = {} if is_cancelled else {"deadline_ms": 200}
+        limiter = shared("100/day", name="hangs", store=own_redis.url, on_store_error="local", **deadline)
         await limiter.aready(PATIENCE_S)
         transport = AsyncPacedTransport(limiter, timeout=PATIENCE_S, transport=httpx.MockTransport(reply))
         task = asyncio.create_task(transport.handle_async_request(httpx.Request("GET", "http://api.example")))

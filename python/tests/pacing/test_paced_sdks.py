@@ -9,14 +9,15 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import anthropic
-import openai
 import pytest
 from conftest import Redis
 from paced_api import Api, serve
 
 from ratelimit import Limiter, RateLimited
 from ratelimit.httpx import AsyncPacedTransport, PacedTransport
+
+# The tests import the SDKs themselves: only requirements-all.txt has them, and the import takes seconds.
+pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[3]
 GUIDE = "\n".join(re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs/guides/pacing.md").read_text(), re.M | re.S))
@@ -38,13 +39,16 @@ def guide(api: Api, redis: Redis) -> dict[str, Any]:
     return names
 
 
-@pytest.mark.parametrize("sdk", [openai.OpenAI, openai.AsyncOpenAI, anthropic.Anthropic, anthropic.AsyncAnthropic])
-def test_an_sdk_retries_through_the_limiter_and_reports_a_denial_as_the_guide_says(sdk: Any, api: Api) -> None:
+@pytest.mark.parametrize("sdk", ["OpenAI", "AsyncOpenAI", "Anthropic", "AsyncAnthropic"])
+def test_an_sdk_retries_through_the_limiter_and_reports_a_denial_as_the_guide_says(sdk: str, api: Api) -> None:
+    import anthropic
+    import openai
+
     async def result(value: Any) -> Any:
         return await value if inspect.isawaitable(value) else value
 
     async def main() -> None:
-        client = sdk(http_client=http_client(transport=transport(limiter, timeout=60)), max_retries=1)
+        client = getattr(vendor, sdk)(http_client=http_client(transport=transport(limiter, timeout=60)), max_retries=1)
         calls = client.chat.completions if vendor is openai else client.messages
         assert (await result(calls.create(model="mock", messages=[], max_tokens=9))).usage.total_tokens == 500
         with pytest.raises(RateLimited if vendor is openai else anthropic.APIConnectionError) as raised:
@@ -52,7 +56,7 @@ def test_an_sdk_retries_through_the_limiter_and_reports_a_denial_as_the_guide_sa
         assert vendor is openai or isinstance(raised.value.__cause__, RateLimited)
         await result(client.close())
 
-    vendor, is_async = openai if "OpenAI" in sdk.__name__ else anthropic, "Async" in sdk.__name__
+    vendor, is_async = openai if "OpenAI" in sdk else anthropic, "Async" in sdk
     http_client = vendor.DefaultAsyncHttpxClient if is_async else vendor.DefaultHttpxClient
     limiter, transport = Limiter("sliding 2/day"), AsyncPacedTransport if is_async else PacedTransport
     api.replies = [(429, {"retry-after-ms": "20"})]
@@ -62,6 +66,8 @@ def test_an_sdk_retries_through_the_limiter_and_reports_a_denial_as_the_guide_sa
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the names of the options differ")
 def test_a_paced_connection_has_the_keepalive_of_anthropics_own(api: Api) -> None:
+    import anthropic
+
     def keepalive(**options: Any) -> list[int]:
         with anthropic.DefaultHttpxClient(**options) as client, client.stream("GET", api.url) as response:
             read = response.extensions["network_stream"].get_extra_info("socket").getsockopt
@@ -72,6 +78,8 @@ def test_a_paced_connection_has_the_keepalive_of_anthropics_own(api: Api) -> Non
 
 
 def test_a_client_of_the_guide_streams_and_reports_a_denial(guide: dict[str, Any]) -> None:
+    import anthropic
+
     async def stream(model: str) -> str:
         async with guide["paced_anthropic"]() as client:
             messages = client.with_options(max_retries=0).messages

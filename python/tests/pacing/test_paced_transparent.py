@@ -2,6 +2,7 @@
 
 import asyncio
 import io
+import os
 import random
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -18,6 +19,8 @@ from paced_api import Api, serve
 from ratelimit import Limiter
 from ratelimit.httpx import AsyncPacedTransport, PacedTransport
 from ratelimit.requests import PacedAdapter
+
+SEED = int(os.environ.get("RATELIMIT_SEED") or 0)
 
 Send = Callable[..., Any]
 Open = Callable[[bool], Send]
@@ -101,11 +104,12 @@ def test_generated_requests(open_client: Open, api: Api, monkeypatch: pytest.Mon
     monkeypatch.setattr("urllib3.filepost.choose_boundary", lambda: "b")
     clients, closed = [open_client(False), open_client(True)], f"http://127.0.0.1:{free_port()}"
     outcomes = set()
-    for seed in range(60):
+    for seed in range(SEED, SEED + 60):
         plain, paced = (observe(send, api, **generate(seed, api, closed)) for send in clients)
-        assert paced == plain, seed
+        assert paced == plain, f"RATELIMIT_SEED={seed}"
         outcomes.add(plain[0][0])
-    assert len(outcomes) >= 7
+    # Other seeds may miss the rare outcomes.
+    assert len(outcomes) >= (3 if SEED else 7)
 
 
 def test_the_proxies_of_the_environment(open_client: Open, api: Api, monkeypatch: pytest.MonkeyPatch) -> None:

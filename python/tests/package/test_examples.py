@@ -4,15 +4,18 @@ import ast
 import doctest
 import inspect
 import re
+import runpy
 import subprocess
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
 import pytest
-from interpreter import said
+from conftest import PATIENCE_S
 
 import ratelimit
 from ratelimit import _ratelimit
+from ratelimit.testing import ManualClock, use_clock
 
 SOURCES = Path(__file__).parents[2] / "ratelimit"
 FLAGS = doctest.ELLIPSIS | doctest.IGNORE_EXCEPTION_DETAIL
@@ -47,7 +50,10 @@ def test_an_example_in_the_documentation_is_true(name: str) -> None:
     names = {public: getattr(ratelimit, public) for public in ratelimit.__all__}
     test = doctest.DocTestParser().get_doctest(PIECES[name], names, name, None, None)
     report: list[str] = []
-    outcome = doctest.DocTestRunner(optionflags=FLAGS).run(test, out=report.append)
+    # No window may end within an example. Only one that waits for permits needs the time to pass.
+    waits = any("consume" in example.source for example in test.examples)
+    with nullcontext() if waits else use_clock(ManualClock()):
+        outcome = doctest.DocTestRunner(optionflags=FLAGS).run(test, out=report.append)
     assert outcome.attempted > 0
     assert outcome.failed == 0, "".join(report)
 
@@ -66,7 +72,9 @@ PAGES = {
 }
 
 
-@pytest.mark.parametrize("page", PAGES)
+@pytest.mark.parametrize(
+    "page", [pytest.param(page, marks=pytest.mark.slow) if "import openai" in PAGES[page] else page for page in PAGES]
+)
 def test_the_python_blocks_of_a_page_are_one_program_that_runs(
     page: str,
     request: pytest.FixtureRequest,
@@ -79,11 +87,14 @@ def test_the_python_blocks_of_a_page_are_one_program_that_runs(
     # A page may set the level, which this restores after the test.
     caplog.set_level("NOTSET", "ratelimit")
     program = re.sub("redis://localhost:6379", lambda _: request.getfixturevalue("redis").url, PAGES[page])
+    program = re.sub(r"\.ready\((timeout=\d+)?\)", f".ready({PATIENCE_S})", program)
     exec(compile(program, page, "exec"), {"__name__": "page"})
 
 
-def test_the_example_program_does_what_it_says() -> None:
-    assert said((ROOT / "examples/python-login/login.py").read_text(encoding="utf-8")).splitlines() == [
+def test_the_example_program_does_what_it_says(capsys: pytest.CaptureFixture[str]) -> None:
+    with use_clock(ManualClock()):
+        runpy.run_path(str(ROOT / "examples/python-login/login.py"), run_name="__main__")
+    assert capsys.readouterr().out.splitlines() == [
         "200, hello",
         "401, 2 tries left",
         "401, 1 tries left",

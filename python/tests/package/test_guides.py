@@ -69,8 +69,7 @@ def test_parallel_workers_count_and_reset_separately(redis: Redis) -> None:
             "import os",
             "from ratelimit.testing import clear_limits",
             f"os.environ.update(TEST_REDIS_URL={redis.url!r}, PYTEST_XDIST_WORKER={worker!r})",
-            # On an overloaded machine, the fallback must not decide in place of Redis.
-            code_of("tests.md", "Run tests in parallel").replace("Limits(", "Limits(deadline_ms=60_000, "),
+            code_of("tests.md", "Run tests in parallel"),
             first_step,
             "print(sum(signups.limiter.allow('127.0.0.1') for _ in range(3)))",
         ]

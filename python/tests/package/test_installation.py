@@ -38,10 +38,12 @@ def interpreters() -> dict[str, str]:
     managed = os.environ.get("PYENV_ROOT", Path.home() / ".pyenv")
     for minor in range(10, 20):
         name = f"python3.{minor}"
-        for place in [*glob.glob(f"{managed}/versions/*/bin/{name}"), shutil.which(name), sys.executable]:
-            asked = place and subprocess.run([place, "-c", ASKS], capture_output=True, text=True)
+        running = sys.executable if sys.version_info.minor == minor else None
+        for place in [*glob.glob(f"{managed}/versions/*/bin/{name}"), shutil.which(name), running]:
+            asked = place and subprocess.run([place, "-S", "-c", ASKS], capture_output=True, text=True)
             if asked and asked.returncode == 0 and asked.stdout == f"cpython 3.{minor}\n":
-                found.setdefault(name, str(place))
+                found[name] = str(place)
+                break
     return found
 
 
@@ -49,7 +51,7 @@ def install(python: str, folder: Path, *what: str) -> Path:
     """Creates an environment, installs packages into it and returns its interpreter."""
     subprocess.run([python, "-m", "venv", "--without-pip", folder], check=True)
     inside = folder / "bin/python"
-    pip = [sys.executable, "-m", "pip", "--quiet", "--python", inside, "install", "--no-cache-dir"]
+    pip = [sys.executable, "-m", "pip", "--quiet", "--python", inside, "install", "--no-cache-dir", "--no-compile"]
     subprocess.run([*pip, *what], check=True)
     return inside
 

@@ -32,7 +32,7 @@ DAILY = "sliding 10000/day"
 
 
 def in_store(store: Any, policy: str = DAILY) -> SharedLimiter:
-    return shared(policy, name=uuid.uuid4().hex, store=store, deadline_ms=60_000)
+    return shared(policy, name=uuid.uuid4().hex, store=store)
 
 
 @pytest.mark.parametrize("store", ["memory", "redis", "through"])

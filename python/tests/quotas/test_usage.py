@@ -25,7 +25,7 @@ def test_a_store_reports_usage_under_the_limits_of_a_view(
 ) -> None:
     urls = {"memory": "memory://", "file": tmp_path.as_uri(), "redis": redis.url}
     store = urls.get(kind) or redis_through(client.execute_command)
-    api = shared("sliding 10/day by hour; 100/year", name=f"usage-{kind}", store=store, deadline_ms=30_000)
+    api = shared("sliding 10/day by hour; 100/year", name=f"usage-{kind}", store=store)
     api.check("acme", 7)
     view = api.with_limits("sliding 5/day by hour; 200/year")
     for usage in view.usage("acme"), asyncio.run(view.ausage("acme")):

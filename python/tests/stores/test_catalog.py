@@ -17,7 +17,7 @@ Run: TypeAlias = Callable[[str], tuple[str, str]]
 def run(request: pytest.FixtureRequest, tmp_path: Path) -> Run:
     """Runs code in a fresh process, with a name and a store in `where`. Returns its output and its log."""
     store = request.getfixturevalue("redis").url if request.param == "redis" else tmp_path.as_uri()
-    where = {"name": uuid.uuid4().hex, "store": store, "deadline_ms": 60_000}
+    where = {"name": uuid.uuid4().hex, "store": store}
     start = f"from ratelimit import shared; where = {where}\n"
 
     def run_code(code: str) -> tuple[str, str]:

@@ -5,11 +5,13 @@ import socket
 import subprocess
 import sys
 import time
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
-from interpreter import said
+from interpreter import printed
+from membership import assert_settles, wait_for_peer
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
 
@@ -21,9 +23,11 @@ from ratelimit.metrics.prometheus import LimiterCollector
 PROGRAM = """
     import asyncio, sys
     import ratelimit
+    from membership import wait_for_peer
     cluster = ratelimit.Cluster.join({addresses}, listen="127.0.0.1:0", secret="{secret}")
+    wait_for_peer(cluster)
     limiter = ratelimit.shared("100/366d", name="all", store=cluster)
-    print(sum(limiter.allow("ada") for _ in range(70)), asyncio.run(cluster.aleave()))
+    print(sum(limiter.allow("ada") for _ in range(70)), asyncio.run(cluster.aleave(timeout=60)))
 """
 
 
@@ -33,7 +37,7 @@ def test_processes_together_take_exactly_the_limit() -> None:
     limiter = ratelimit.shared("100/366d", name="all", store=cluster)
     assert limiter.check("ada").remaining == 99
     program = PROGRAM.format(addresses=[cluster.address], secret=secret)
-    assert [said(program), said(program)] == ["70 True\n", "29 True\n"]
+    assert [printed(program), printed(program)] == ["70 True\n", "29 True\n"]
     assert limiter.remaining("ada") == 0
     assert repr(cluster) == f"Cluster(address='{cluster.address}')"
     assert cluster.leave()
@@ -47,8 +51,8 @@ def test_another_secret_is_logged(caplog: pytest.LogCaptureFixture) -> None:
         time.sleep(0.01)
     assert "secret" in caplog.text
     assert {vars(record)["ratelimit_warning"] for record in caplog.records} == {"store"}
-    assert first.leave()
-    assert second.leave()
+    assert first.leave(timeout=60)
+    assert second.leave(timeout=60)
 
 
 def test_the_status_and_the_metrics_show_the_leader_and_the_members() -> None:
@@ -61,36 +65,46 @@ def test_the_status_and_the_metrics_show_the_leader_and_the_members() -> None:
         second = Cluster.join([first.address], listen="127.0.0.1:0")
         follower = ratelimit.shared("5/day", name="status", store=second)
         follower.ready(60)
-        assert first.status() == ClusterStatus(first.address, True, [second.address], [absent])
-        assert second.status() == ClusterStatus(first.address, False, [first.address], [])
+        assert_settles(first.status, ClusterStatus(first.address, True, [second.address], [absent]))
+        assert_settles(second.status, ClusterStatus(first.address, False, [first.address], []))
 
         limiters = {"leader": leader, "follower": follower, "memory": ratelimit.Limiter("5/day")}
         expected = {
             "ratelimit_cluster_members": ["leader connected 1", "leader missing 1", "follower connected 1"],
             "ratelimit_cluster_role": ["leader leader 1", "follower follower 1"],
         }
-        families = {family.name: family.samples for family in LimiterCollector(limiters).collect()}
         reader = InMemoryMetricReader()
         observe(limiters, MeterProvider([reader]).get_meter("test"))
-        data: Any = reader.get_metrics_data()
-        points = {each.name: each.data.data_points for each in data.resource_metrics[0].scope_metrics[0].metrics}
+
+        def in_prometheus(name: str) -> list[str]:
+            families = {family.name: family.samples for family in LimiterCollector(limiters).collect()}
+            return [f"{' '.join(s.labels.values())} {s.value}" for s in families[name] if s.value]
+
+        def in_opentelemetry(name: str) -> list[str]:
+            data: Any = reader.get_metrics_data()
+            points = {each.name: each.data.data_points for each in data.resource_metrics[0].scope_metrics[0].metrics}
+            return [f"{' '.join(p.attributes.values())} {p.value}" for p in points[name] if p.value]
+
         for name, lines in expected.items():
-            assert [f"{' '.join(s.labels.values())} {s.value}" for s in families[name] if s.value] == lines
-            assert [f"{' '.join(p.attributes.values())} {p.value}" for p in points[name] if p.value] == lines
-    assert (second.leave(), first.leave()) == (True, True)
+            assert_settles(partial(in_prometheus, name), lines)
+            assert_settles(partial(in_opentelemetry, name), lines)
+    assert (second.leave(timeout=60), first.leave(timeout=60)) == (True, True)
     assert first.status() == ClusterStatus(None, False, [], [])
 
 
 def test_a_cluster_that_was_opened_by_url_has_metrics() -> None:
     program = """
         import ratelimit
+        from membership import assert_settles
         from ratelimit.metrics.prometheus import LimiterCollector
         limiter = ratelimit.shared("5/day", name="api", store="cluster://?listen=127.0.0.1:0")
         limiter.ready(60)
-        *_, roles = LimiterCollector({"api": limiter}).collect()
-        print([sample.labels["role"] for sample in roles.samples if sample.value])
+        def roles():
+            *_, family = LimiterCollector({"api": limiter}).collect()
+            return [sample.labels["role"] for sample in family.samples if sample.value]
+        assert_settles(roles, ["leader"])
     """
-    assert said(program) == "['leader']\n"
+    assert printed(program) == ""
 
 
 def test_a_wrong_option_says_what_to_write() -> None:
@@ -104,13 +118,14 @@ def test_a_wrong_option_says_what_to_write() -> None:
         port = taken.getsockname()[1]
         cluster = Cluster.join([], listen=f"127.0.0.1:{port}")
         assert cluster.address != f"127.0.0.1:{port}"
-        assert asyncio.run(cluster.aleave())
+        assert asyncio.run(cluster.aleave(timeout=60))
 
 
 def assert_one_limit(first: Cluster, second: Cluster) -> None:
+    wait_for_peer(second)
     limiters = [ratelimit.shared("sliding 5/hour", name="login", store=cluster) for cluster in (first, second)]
     assert [limiter.check("ada").remaining for limiter in limiters] == [4, 3]
-    assert (first.leave(), second.leave()) == (True, True)
+    assert (first.leave(timeout=60), second.leave(timeout=60)) == (True, True)
 
 
 def test_a_secret_can_be_in_a_file(tmp_path: Path) -> None:
@@ -149,15 +164,21 @@ def test_a_process_leaves_at_exit(tmp_path: Path) -> None:
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=tmp_path) as decider:
         assert decider.stdout
         cluster = Cluster.join([decider.stdout.readline().strip()], listen="127.0.0.1:0")
+        wait_for_peer(cluster)
         limiter = ratelimit.shared("sliding 5/hour", name="login", store=cluster)
         assert limiter.remaining("ada") == 3
     decision = limiter.check("ada")
-    assert (decision.remaining, decision.degraded, cluster.leave()) == (2, False, True)
+    assert (decision.remaining, decision.degraded, cluster.leave(timeout=60)) == (2, False, True)
 
 
 def test_children_join_and_leave_in_their_own_name() -> None:
     program = """
-for work in (lambda: limiter.check("ada").remaining, cluster.leave, lambda: limiter.check("ada").remaining):
+from membership import wait_for_peer
+def check():
+    limiter.peek("ada")  # The first call joins.
+    wait_for_peer(cluster)
+    return limiter.check("ada").remaining
+for work in (check, lambda: cluster.leave(timeout=60), check):
     if os.fork() == 0:
         print(work())
         sys.exit()
@@ -165,7 +186,7 @@ for work in (lambda: limiter.check("ada").remaining, cluster.leave, lambda: limi
 decision = limiter.check("ada")
 print(decision.remaining, decision.degraded)
 """
-    assert said(DECIDER + program, "-Wignore").split() == ["2", "True", "1", "0", "False"]
+    assert printed(DECIDER + program, "-Wignore").split() == ["2", "True", "1", "0", "False"]
 
 
 def test_a_child_does_not_join_for_the_status_or_the_metrics() -> None:
@@ -179,7 +200,7 @@ if os.fork() == 0:
     os._exit(0)
 os.wait()
 """
-    assert said(DECIDER + program, "-Wignore") == "(None, False, [], [])\n1\n"
+    assert printed(DECIDER + program, "-Wignore") == "(None, False, [], [])\n1\n"
 
 
 def test_a_child_does_not_hold_the_port_of_its_parent() -> None:
@@ -196,4 +217,4 @@ while time.monotonic() < end:
     except OSError:
         time.sleep(0.01)
 """
-    assert said(DECIDER + program, "-Wignore") == "free\n"
+    assert printed(DECIDER + program, "-Wignore") == "free\n"

@@ -17,7 +17,7 @@ def test_an_outage_is_logged_per_store_and_a_lost_write_per_limiter(
 ) -> None:
     with Client.from_url(own_redis.url) as client:
         store = redis_through(client.execute_command) if is_own_client else own_redis.url
-        limiters = [shared("9/day", name=f"tenant{n}", store=store, deadline_ms=60_000) for n in range(50)]
+        limiters = [shared("9/day", name=f"tenant{n}", store=store) for n in range(50)]
         # Writes fail with one and the same error, and the server goes on replying.
         client.config_set("min-replicas-to-write", 1)
         began = time.monotonic()

@@ -14,14 +14,13 @@ from typing import Any
 import pytest
 import trio
 from conftest import eventually
+from deadlines import LONG_MS
 from interpreter import said
 
 import ratelimit
 from ratelimit import RateLimited, Stats
 from ratelimit._waiting.tasks import current
 from ratelimit.web import RateLimit
-
-LONG_MS = 60_000
 
 
 class Counts:
@@ -61,7 +60,7 @@ def test_limiters_with_one_store_share_the_limit() -> None:
 
 def test_a_refused_key_is_remembered() -> None:
     counts = Counts()
-    limiter, forgetful = shared(counts.increment), shared(counts.increment, refusal_memory_ms=0)
+    limiter, forgetful = (shared(counts.increment, refusal_memory_ms=ms) for ms in (LONG_MS, 0))
     for _ in range(10):
         limiter.check("ada")
     assert counts.counts.total() == 4
@@ -96,10 +95,10 @@ def test_a_call_waits_for_the_next_window(function: str) -> None:
     async def run() -> None:
         for _ in range(3):
             assert (await limiter.aconsume("ada", timeout=60)).kind == "allowed"
-        async with refuses.slot("bob", timeout=1):
+        async with refuses.slot("bob", timeout=30):
             pass
         with pytest.raises(RateLimited):
-            async with refuses.slot("bob", timeout=1):
+            async with refuses.slot("bob", timeout=30):
                 raise AssertionError("not reached")
 
     asyncio.run(run())
@@ -194,9 +193,18 @@ def test_a_count_that_is_none_is_a_failure(junk: Any, caplog: pytest.LogCaptureF
     assert f"returned {junk!r}, must return the new count" in caplog.text
 
 
-@pytest.mark.parametrize("store", [slow, lambda *hit: time.sleep(0.2)])
-def test_a_function_that_is_too_slow_is_not_waited_for(store: Any, caplog: pytest.LogCaptureFixture) -> None:
-    decision = asyncio.run(shared(store, deadline_ms=20).acheck("ada"))
+@pytest.mark.parametrize("is_async", [True, False])
+def test_a_function_that_is_too_slow_is_not_waited_for(is_async: bool, caplog: pytest.LogCaptureFixture) -> None:
+    may_reply = threading.Event()
+    limiter = shared(slow if is_async else lambda *_: may_reply.wait(), deadline_ms=20)
+
+    async def run() -> ratelimit.Decision:
+        try:
+            return await limiter.acheck("ada")
+        finally:
+            may_reply.set()
+
+    decision = asyncio.run(run())
     assert (decision.allowed, decision.degraded) == (True, True)
     assert "no answer after 20 ms" in caplog.text
 

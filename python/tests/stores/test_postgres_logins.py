@@ -9,7 +9,7 @@ import sys
 
 import pytest
 from conftest import PATIENCE_S
-from test_postgres import LIMIT, as_app, counted, limiter, running
+from test_postgres import LIMIT, as_app, counted, limiter, running, timing_out
 
 import ratelimit
 
@@ -28,7 +28,8 @@ def test_a_paused_pooler_that_looks_up_passwords_keeps_the_limit_and_its_client_
         as_app(server)
         server.sql("ALTER ROLE app SUPERUSER")
         url = f"{pooler.replace('test:', 'app:')}?sslmode={sslmode}"
-        connected, fresh = limiter(url), limiter(f"{url}&application_name=fresh")
+        urls = url, f"{url}&application_name=fresh"
+        connected, fresh = map(timing_out, urls)
         connected.ready(PATIENCE_S)
         console(server, pooler, "PAUSE")
         for limits in connected, fresh:
@@ -36,7 +37,7 @@ def test_a_paused_pooler_that_looks_up_passwords_keeps_the_limit_and_its_client_
         # The stalled connection, and one login each.
         assert console(server, pooler, "SHOW CLIENTS").count("|waiting") == 3
         console(server, pooler, "RESUME")
-        for limits in connected, fresh:
+        for limits in map(limiter, urls):
             limits.ready(PATIENCE_S)
             assert counted(limits, "bob") == ["store"] * 3
 

@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 import pytest
 from conftest import PATIENCE_S
-from test_postgres import HOLDER, LIMIT, SESSIONS, cli, counted, doctor, limiter, running, until
+from test_postgres import HOLDER, LIMIT, SESSIONS, cli, counted, doctor, limiter, running, timing_out, until
 
 pytestmark = [pytest.mark.postgres, pytest.mark.skipif(sys.platform == "win32", reason="the test server needs Unix")]
 PERSISTENCE = "SELECT string_agg(relpersistence::text, '') FROM pg_class WHERE relname IN ('records_v1', 'catalog_v1')"
@@ -93,13 +93,15 @@ def test_a_switchover_behind_a_pooler_on_each_host_keeps_the_limit(tables):
         with running(standby_of=old) as new, old.pooler("server_login_retry = 0") as first, new.pooler() as second:
             url = first.replace("/postgres", f",127.0.0.1:{urlsplit(second).port}/postgres")
             stalled, demoted, fresh = (limiter(f"{url}?application_name={name}") for name in "abc")
+            hurried = timing_out(f"{url}?application_name=a")
             with occupied(new, second):
-                stalled.ready(PATIENCE_S)
+                hurried.ready(PATIENCE_S)
             demoted.ready(PATIENCE_S)
             old.send_signal(signal.SIGSTOP)
             new.sql("SELECT pg_promote()")
-            assert stalled.consume("bob", timeout=PATIENCE_S).decided_by == "store"
+            assert hurried.consume("bob", timeout=PATIENCE_S).decided_by == "store"
 
+            assert hurried.stats().failed == 0
             old.stop(signal.SIGINT)
             old.write("data/standby.signal", "")
             old.start()
@@ -113,7 +115,7 @@ def test_a_switchover_behind_a_pooler_on_each_host_keeps_the_limit(tables):
                 far.ready(PATIENCE_S)
                 assert counted(far) == ["store"] * 3
             with occupied(new, second), occupied(new, second):
-                assert counted(fresh, "eve") == ["local"] * 3
+                assert counted(timing_out(f"{url}?application_name=c"), "eve") == ["local"] * 3
 
 
 @contextmanager
@@ -147,6 +149,7 @@ def slow_logins(url, seconds, reply_delay_s=lambda: 0):
             proxy.shutdown()
 
 
+@pytest.mark.burst
 def test_a_full_pooler_with_a_slow_login_keeps_the_limit(postgres):
     with postgres.pooler("default_pool_size = 1") as url, slow_logins(url, 0.3) as slow:
         connected, fresh = limiter(slow), limiter(f"{slow}?application_name=fresh")
@@ -157,6 +160,7 @@ def test_a_full_pooler_with_a_slow_login_keeps_the_limit(postgres):
         fresh.ready(PATIENCE_S)
 
 
+@pytest.mark.burst
 def test_a_round_trip_that_outlasts_the_locks_keeps_the_limit_after_the_first_reply(postgres):
     delay_s = 0
     with slow_logins(postgres.url, 0, lambda: delay_s) as slow:

@@ -2,12 +2,10 @@
 
 import asyncio
 import re
-import subprocess
-import sys
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -50,11 +48,8 @@ def test_processes_together_take_exactly_the_limit(redis: Redis) -> None:
             return await asyncio.gather(*(limiter.acheck("ada") for _ in range(200)))
         print(sum(map(bool, asyncio.run(run()))) + sum(limiter.allow("ada") for _ in range(100)))
     """
-    command = [sys.executable, "-c", "import sys; from interpreter import said; print(said(sys.argv[1]))", program]
-    running = [
-        subprocess.Popen(command, cwd=Path(__file__).parents[1], stdout=subprocess.PIPE, text=True) for _ in range(4)
-    ]
-    assert sum(int(process.communicate()[0]) for process in running) == 600
+    with ThreadPoolExecutor(4) as pool:
+        assert sum(map(int, pool.map(said, [program] * 4))) == 600
 
 
 def test_every_method_blocks_or_is_awaited(redis: Redis) -> None:
@@ -122,9 +117,9 @@ def test_other_threads_run_while_a_call_waits(redis: Redis, client: Client) -> N
     assert limiter.remaining("ada") == 3
 
 
-def test_a_server_that_does_not_answer_is_not_waited_for(redis: Redis, caplog: pytest.LogCaptureFixture) -> None:
-    limiter = shared(redis, "late", deadline_ms=20, on_store_error="allow")
-    with redis.stopped():
+def test_a_server_that_does_not_answer_is_not_waited_for(own_redis: Redis, caplog: pytest.LogCaptureFixture) -> None:
+    limiter = shared(own_redis, "late", deadline_ms=20, on_store_error="allow")
+    with own_redis.stopped():
         decision = limiter.check("ada")
     assert (decision.allowed, decision.degraded) == (True, True)
     assert "no answer after 20 ms" in caplog.text

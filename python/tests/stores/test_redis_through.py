@@ -39,8 +39,6 @@ def test_threads_tasks_and_the_address_have_one_total(redis: Redis, client: Clie
     async def burst() -> list[Any]:
         async with AsyncClient.from_url(redis.url, decode_responses=True) as own:
             limiter = shared(limit, name=plain.name, store=redis_through(own.execute_command))
-            # While the threads hold the GIL on a loaded machine, the first connection can take a whole deadline.
-            await own.ping()
             # More than the client has connections.
             return await asyncio.gather(*(limiter.aconsume(key, timeout=PATIENCE_S) for _ in range(120)))
 
@@ -87,15 +85,23 @@ def test_a_grant_that_nobody_gets_is_given_back(redis: Redis, client: Client, en
 
         first = through(client.execute_command)
         second = through(slow, on_store_error="deny", **{"deadline_ms": 50} if end == "deadline" else {})
-        task = asyncio.ensure_future(acheck_all((first, "ada"), (second, "ada")))
-        await eventually(lambda: direct(redis, second).remaining("ada") == 4)
+
+        async def check_until_sent() -> Any:
+            # A call that stalls for its whole deadline sends nothing.
+            while True:
+                result = await acheck_all((first, "ada"), (second, "ada"))
+                await asyncio.sleep(0.005)
+                if direct(redis, second).remaining("ada") < 5:
+                    return result
+
+        task = asyncio.ensure_future(check_until_sent())
+        await eventually(lambda: direct(redis, second).remaining("ada") < 5)
         if end == "cancelled":
             task.cancel()
         await asyncio.wait([task])
         may_answer.set()
-        # A process that had no time decides by itself, and then the grant stays.
-        left = 4 if not task.cancelled() and task.result() else 5
-        await eventually(lambda: [direct(redis, one).remaining("ada") for one in (first, second)] == [left, left])
+        assert task.cancelled() or not task.result()
+        await eventually(lambda: [direct(redis, one).remaining("ada") for one in (first, second)] == [5, 5])
         await eventually(lambda: len(asyncio.all_tasks()) == 1)
 
     asyncio.run(run())
@@ -115,6 +121,9 @@ def test_trio_gives_back_after_a_cancellation(client: Client) -> None:
         with trio.CancelScope() as scope:
             await limiter.acheck("ada")
         has_left.set()
+        with trio.fail_after(PATIENCE_S):
+            while len(answers) < 2:
+                await trio.sleep(0.005)
         await trio.testing.wait_all_tasks_blocked(0.01)
         assert (len(answers), await limiter.aremaining("ada")) == (2, 5)
 
@@ -140,10 +149,11 @@ def test_a_call_without_a_turn_is_never_sent(client: Client) -> None:
         may_answer.wait(PATIENCE_S)
         return client.execute_command(*words)
 
-    limiter = shared(LIMIT, name="turns", store=redis_through(slow, max_concurrency=1), deadline_ms=50)
+    store = redis_through(slow, max_concurrency=1)
+    limiter = shared(LIMIT, name="turns", store=store)
 
     async def run() -> None:
-        assert (await limiter.acheck("bob")).degraded
+        assert (await shared(LIMIT, name="turns", store=store, deadline_ms=50).acheck("bob")).degraded
         may_answer.set()
         await eventually(lambda: len(asyncio.all_tasks()) == 1)
 
@@ -154,6 +164,7 @@ def test_a_call_without_a_turn_is_never_sent(client: Client) -> None:
     assert (first.result().degraded, len(sent), limiter.check("bob").remaining) == (False, 1, 4)
 
 
+@pytest.mark.burst
 def test_a_silent_shard_that_fills_the_slots_does_not_make_other_keys_fail_open(client: Client) -> None:
     async def send(*args: str) -> Any:
         if "silent" in args[3]:
@@ -227,8 +238,7 @@ def test_green_threads_take_turns_and_a_fork_goes_on(redis: Redis) -> None:
             os._exit(limiter.with_limits("sliding 9/day").check(0).remaining)
         print(sum(bool(one.get()) for one in made), os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
     """
-    # A loaded machine adds warnings that the client is busy.
-    assert [line for line in said(program).splitlines() if not line.startswith("the store of ")] == ["240 6"]
+    assert said(program) == "240 6\n"
 
 
 def test_a_plain_view_of_django_undoes_a_limit_with_an_async_client(redis: Redis) -> None:

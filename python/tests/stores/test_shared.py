@@ -2,13 +2,14 @@
 
 import logging
 import pickle
-import subprocess
 import sys
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 import pytest
+from deadlines import LONG_MS
 from interpreter import said
 
 import ratelimit
@@ -23,14 +24,11 @@ LIMIT = "bucket 2000 + 1/366d"
 def test_processes_together_take_exactly_the_limit(tmp_path: Path) -> None:
     program = f"""
         from ratelimit import Limiter
-        limiter = Limiter("{LIMIT}", name="all", path={str(tmp_path)!r})
+        limiter = Limiter("{LIMIT}", name="all", path={str(tmp_path)!r}, deadline_ms={LONG_MS})
         print(sum(limiter.allow("ada") for _ in range(1_000)))
     """
-    command = [sys.executable, "-c", "import sys; from interpreter import said; print(said(sys.argv[1]))", program]
-    running = [
-        subprocess.Popen(command, cwd=Path(__file__).parents[1], stdout=subprocess.PIPE, text=True) for _ in range(8)
-    ]
-    assert sum(int(process.communicate()[0]) for process in running) == 2_000
+    with ThreadPoolExecutor(8) as pool:
+        assert sum(map(int, pool.map(said, [program] * 8))) == 2_000
     # The counts stay when all processes have ended.
     assert said(program) == "0\n"
 
@@ -39,7 +37,7 @@ def test_a_fork_shares_the_limit_and_logs_nothing(tmp_path: Path) -> None:
     program = f"""
         import os
         from ratelimit import Limiter
-        limiter = Limiter("{LIMIT}", name="fork", path={str(tmp_path)!r})
+        limiter = Limiter("{LIMIT}", name="fork", path={str(tmp_path)!r}, deadline_ms={LONG_MS})
         children = []
         for _ in range(3):
             if not (child := os.fork()):

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from conftest import Redis
+from conftest import PATIENCE_S, Redis
 from interpreter import said
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
@@ -42,14 +42,14 @@ def dead() -> Iterator[str]:
 
 
 async def await_every_method(limiter: Any) -> None:
-    await limiter.aready()
+    await limiter.aready(PATIENCE_S)
     taken = await limiter.acheck("ada", 2)
     assert (await limiter.aremaining("ada"), (await limiter.apeek("ada")).remaining) == (1, 0)
     assert await limiter.arefund("ada", taken) == 2
     assert list(map(bool, await limiter.acheck_many(["ada", "bob", "ada"], 2))) == [True, True, False]
     assert await limiter.areset("ada")
     await limiter.aclear()
-    assert await limiter.aconsume("bob", 3, timeout=1)
+    assert await limiter.aconsume("bob", 3, timeout=PATIENCE_S)
 
 
 def test_one_setting_chooses_the_store(store: str) -> None:
@@ -61,6 +61,7 @@ def test_a_limiter_in_memory_has_the_awaited_methods() -> None:
     asyncio.run(await_every_method(Limiter(LIMIT)))
 
 
+@pytest.mark.burst
 def test_a_burst_adds_at_most_one_limit(store: str) -> None:
     limiter = shared("sliding 100/day", name="burst", store=store)
 
@@ -96,7 +97,7 @@ def test_an_integer_is_the_key_of_its_digits() -> None:
 def test_the_operator_sees_a_failed_store(dead: str, caplog: pytest.LogCaptureFixture) -> None:
     limiter = shared(LIMIT, name="login", store=dead)
     with pytest.raises(ConnectionError, match=r'limit "login" \(redis://127.0.0.1:\d+.*\) is not ready: .*refused'):
-        limiter.ready(timeout=0.5)
+        limiter.ready(timeout=0)
     [decision, *_] = limiter.check_many(["ada"] * 7)
     assert pickle.loads(pickle.dumps(decision)).decided_by == "nobody"
     assert (limiter.stats(), limiter.stats().busy, limiter.stats().failed) == ((7, 0, 0, 0), 0, 7)

@@ -142,7 +142,9 @@ def test_a_grant_after_the_deadline_is_rolled_back(gate: threading.Event) -> Non
     table = Table()
     table.hook = lambda _: gate.wait()
     limiter = limit_in(table.store(), deadline_ms=200, on_store_error="deny")
-    assert not limiter.check("ada")
+    # A call that stalls for its whole deadline starts no function.
+    while not table.calls:
+        assert not limiter.check("ada")
     gate.set()
     asyncio.run(eventually(lambda: table.calls.count("swap") == 2 and table.observer(limiter).remaining("ada") == 5))
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 from subject import key
-from swap_table import LONG_MS, Table, limit_in
+from swap_table import Table, limit_in
 
 from ratelimit import Concurrency, ManualClock
 
@@ -48,7 +48,7 @@ def test_a_rate_limit_writes_the_pinned_values(case: dict[str, Any]) -> None:
 @pytest.mark.parametrize("case", FIXTURE["reservations"], ids=lambda case: case["why"])
 def test_a_reservation_writes_the_pinned_values(case: dict[str, Any]) -> None:
     table, clock = Table(), ManualClock()
-    options: Any = {"name": case["name"], "lease_ms": case["lease_ms"], "deadline_ms": LONG_MS}
+    options: Any = {"name": case["name"], "lease_ms": case["lease_ms"]}
     jobs = Concurrency(case["limit"], store=table.store(), clock=clock, **options)
     for step in case["steps"]:
         clock.set(step["now_ms"])

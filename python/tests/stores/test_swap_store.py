@@ -15,7 +15,7 @@ import pytest
 import trio
 from conftest import PATIENCE_S, eventually
 from prometheus_client import CollectorRegistry
-from swap_table import LONG_MS, Table, limit_in
+from swap_table import Table, limit_in
 
 from ratelimit import Concurrency, RateLimited, acheck_all, check_all, swap_store
 from ratelimit.metrics.prometheus import LimiterCollector
@@ -88,9 +88,14 @@ def test_a_grant_takes_two_function_calls_and_a_denial_one() -> None:
 @pytest.mark.parametrize("kind", KINDS)
 def test_forty_checks_at_once_take_four_function_calls(kind: str) -> None:
     async def burst() -> list[Any]:
-        return await asyncio.gather(*(limiter.acheck("ada") for _ in range(40)))
+        checks = asyncio.gather(*(limiter.acheck("ada") for _ in range(40)))
+        await asyncio.sleep(0)
+        have_started.set()
+        return await checks
 
-    table = Table()
+    table, have_started = Table(), threading.Event()
+    if kind == "sync":
+        table.hook = lambda _: have_started.wait(PATIENCE_S)
     limiter = limit_in(table.store(kind), "sliding 20/day")
     assert (sum(map(bool, asyncio.run(burst()))), len(table.calls)) == (20, 4)
 
@@ -102,7 +107,7 @@ def test_one_store_serves_limiters_views_guards_and_concurrency_limits() -> None
     assert logins.allow("ada")
     assert logins.check("ada").retry_after_ms == 200_000_000
     assert (bool(check_all((api, "bob"), (logins, "ada"))), api.remaining("bob")) == (False, 5)
-    with Concurrency(1, name="jobs", store=store, deadline_ms=LONG_MS).hold("ada") as decision:
+    with Concurrency(1, name="jobs", store=store).hold("ada") as decision:
         assert decision.decided_by == "store"
     guarded = logins.limit(key="bob")(lambda: "done")
     assert guarded() == "done"

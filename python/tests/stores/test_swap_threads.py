@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from conftest import PATIENCE_S, eventually
 from interpreter import said
-from swap_table import LONG_MS, Table, limit_in
+from swap_table import Table, limit_in
 
 from ratelimit import Concurrency
 
@@ -103,12 +103,12 @@ def test_a_job_whose_call_has_ended_is_not_started() -> None:
 @pytest.mark.parametrize("kind", ["sync", "async"])
 def test_leases_are_renewed_and_forgotten_ones_released(kind: str) -> None:
     async def run() -> None:
-        jobs = Concurrency(1, name="short", store=store, lease_ms=1000, deadline_ms=LONG_MS)
-        observer = Concurrency(1, name="short", store=table.store(), lease_ms=1000, deadline_ms=LONG_MS)
-        async with jobs.hold("ada"):
+        jobs = Concurrency(1, name="short", store=store, lease_ms=1000)
+        observer = Concurrency(1, name="short", store=table.store(), lease_ms=1000)
+        async with jobs.hold("ada", timeout=PATIENCE_S):
             await asyncio.sleep(1.1)
             await eventually(lambda: observer.in_flight("ada") == 1)
-        jobs = Concurrency(1, name="long", store=store, lease_ms=3_600_000, deadline_ms=LONG_MS)
+        jobs = Concurrency(1, name="long", store=store, lease_ms=3_600_000)
         await jobs.hold("ada").__aenter__()
         async with jobs.hold("ada", timeout=PATIENCE_S) as decision:
             assert decision.decided_by == "store"
@@ -182,7 +182,7 @@ def test_the_release_of_a_dropped_lease_delays_the_exit() -> None:
         # The wait at exit must outlast any load on the machine.
         ratelimit._swap_threads.DEFAULT_DEADLINE_MS = 60_000
         table = Table()
-        hold = ratelimit.Concurrency(1, name="jobs", store=table.store(), deadline_ms=60_000).hold("ada")
+        hold = ratelimit.Concurrency(1, name="jobs", store=table.store()).hold("ada")
         hold.__enter__()
         table.hook = lambda _: time.sleep(0.05)
         del hold

@@ -19,10 +19,10 @@ FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 @pytest.fixture
 def page(own_redis: Redis) -> dict[str, Any]:
-    """Runs the page with a deadline that a slow machine meets, and returns the names that it defines."""
+    """Runs the page, and returns the names that it defines."""
     program = "\n".join(FENCE.findall(PAGE.read_text("utf-8"))).replace("redis://localhost:6379", own_redis.url)
     names: dict[str, Any] = {"__name__": "page"}
-    exec(program.replace("store=REDIS", f"store=REDIS, deadline_ms={PATIENCE_S * 1000}"), names)
+    exec(program, names)
     return names
 
 

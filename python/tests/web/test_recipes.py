@@ -8,7 +8,6 @@ import subprocess
 import sys
 from collections import ChainMap
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -86,24 +85,14 @@ def test_an_application_allows_its_limit(load: Load, name: str, app: str, method
     assert passed(load(name)[app], url, method, allowed + 2) == allowed
 
 
-@contextmanager
-def outage(redis: Redis) -> Iterator[None]:
-    """Suspends Redis, and then waits until the circuit breaker has closed, for the sake of later tests."""
-    try:
-        with redis.stopped():
-            yield
-    finally:
-        ratelimit.shared("1/day", name="probe", store=redis.url).ready(60)
-
-
-def test_the_quick_start(load: Load, redis: Redis) -> None:
+def test_the_quick_start(load: Load, own_redis: Redis) -> None:
     assert [passed(load(QUICK_START, blocks=1)["app"]) for _ in range(2)] == [5, 5]
-    apps = [load(QUICK_START)["app"] for _ in range(2)]
+    apps = [load(QUICK_START, redis_url=own_redis.url)["app"] for _ in range(2)]
     for app in apps:
         app.user_middleware.pop()  # The page says to replace the first one.
     assert [passed(app, peer="192.0.2.50") for app in apps] == [5, 0]
-    with outage(redis):
-        assert [passed(apps[0], peer=peer) for peer in ("192.0.2.50", "192.0.2.51")] == [0, 5]
+    own_redis.kill()
+    assert [passed(apps[0], peer=peer) for peer in ("192.0.2.50", "192.0.2.51")] == [0, 5]
 
 
 def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
@@ -218,15 +207,15 @@ def log_in(app: Any, url: str, forwarded_for: str, passwords: list[str], usernam
 RIGHT, WRONG = ["correct horse"], ["guess"]
 
 
-def test_a_login_behind_a_load_balancer(load: Load, redis: Redis) -> None:
-    app, other_worker = (load(LOGIN, blocks=1)["app"] for _ in range(2))
+def test_a_login_behind_a_load_balancer(load: Load, own_redis: Redis) -> None:
+    app, other_worker = (load(LOGIN, redis_url=own_redis.url, blocks=1)["app"] for _ in range(2))
     expected = [200] * 6 + [401] * 5 + [429]
     assert log_in(app, "/login", "203.0.113.1", RIGHT * 6 + WRONG * 6) == expected
     assert log_in(other_worker, "/login", "192.0.2.1, 203.0.113.1", RIGHT) == [429]
     assert log_in(app, "/login", "203.0.113.2", WRONG * 3) == [401] * 3
-    with outage(redis):
-        assert log_in(app, "/login", "203.0.113.2", RIGHT * 6 + WRONG * 6) == expected
-        assert log_in(app, "/login", "203.0.113.1", RIGHT) == [429]
+    own_redis.kill()
+    assert log_in(app, "/login", "203.0.113.2", RIGHT * 6 + WRONG * 6) == expected
+    assert log_in(app, "/login", "203.0.113.1", RIGHT) == [429]
 
 
 def test_a_lockout(load: Load) -> None:

@@ -51,7 +51,7 @@ SYNC = {name: by_interface(name) for name in ("wsgi", "flask", "django")}
 
 
 def open_jobs(name: str, store: Any) -> Concurrency:
-    jobs = Concurrency(1, name=name, store=store, lease_ms=3_600_000, deadline_ms=30_000)
+    jobs = Concurrency(1, name=name, store=store, lease_ms=3_600_000)
     jobs.ready(None)
     return jobs
 

@@ -11,7 +11,7 @@ from ratelimit.web import RateLimit
 
 # Neither the garbage collector nor an expiry may free a place that the middleware has missed.
 gc.disable()
-jobs = Concurrency(1, name=os.environ["NAME"], store=os.environ["LIMITS"], lease_ms=3_600_000, deadline_ms=30_000)
+jobs = Concurrency(1, name=os.environ["NAME"], store=os.environ["LIMITS"], lease_ms=3_600_000)
 limit = RateLimit(jobs, key=lambda: "ada")
 urlpatterns: list[Any] = []
 SIZED = {"Content-Length": "3"}

@@ -4,6 +4,8 @@ import logging
 import os
 from typing import Any
 
+from deadlines import LONG_MS
+
 from ratelimit import Limiter, shared
 from ratelimit.web import RateLimit, RateLimitMiddleware, by_header
 
@@ -11,7 +13,9 @@ logging.basicConfig()
 
 LIMIT, PLACE = "sliding 5/minute", os.environ["LIMITS"]
 logins = (
-    shared(LIMIT, name="login", store=PLACE) if PLACE.startswith("redis:") else Limiter(LIMIT, name="login", path=PLACE)
+    shared(LIMIT, name="login", store=PLACE)
+    if PLACE.startswith("redis:")
+    else Limiter(LIMIT, name="login", path=PLACE, deadline_ms=LONG_MS)
 )
 
 

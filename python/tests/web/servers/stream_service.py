@@ -13,7 +13,7 @@ from ratelimit.web import RateLimit, RateLimitMiddleware
 
 # Neither the garbage collector nor an expiry may free a place that the middleware has missed.
 gc.disable()
-jobs = Concurrency(2, name="streams", store=os.environ["LIMITS"], lease_ms=3_600_000, deadline_ms=30_000)
+jobs = Concurrency(2, name="streams", store=os.environ["LIMITS"], lease_ms=3_600_000)
 limit = RateLimit(jobs, key=lambda: "ada", methods=["GET"])
 finished, broken = threading.Event(), threading.Event()
 urlpatterns: list[Any] = []

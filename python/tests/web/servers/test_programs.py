@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from conftest import stay_in_one_minute
+from conftest import stay_in_one_window
 from serving import serve
 
 EXAMPLES = Path(__file__).parents[4] / "examples"
@@ -14,7 +14,7 @@ def test_the_fastapi_service_counts_failed_logins_and_limits_by_plan() -> None:
         assert [server.ask(log_in + "correct%20horse", "POST").status for _ in range(5)] == [200] * 5
         assert [server.ask(log_in + "wrong", "POST").status for _ in range(4)] == [401, 401, 401, 429]
         assert server.ask("/login?name=bob&password=wrong", "POST").status == 401
-        stay_in_one_minute(5)
+        stay_in_one_window(60, 5)
         free = [server.ask("/items", x_api_key="key-of-ada", origin="https://shop.example") for _ in range(6)]
         assert [answer.status for answer in free] == [200] * 5 + [429]
         assert free[5].headers["access-control-allow-origin"] == "https://shop.example"

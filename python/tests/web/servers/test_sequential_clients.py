@@ -57,7 +57,7 @@ def distant_url(redis: Redis) -> Iterator[str]:
 
     with ThreadingTCPServer(("127.0.0.1", 0), Proxy) as proxy:
         proxy.daemon_threads = True
-        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        threading.Thread(target=proxy.serve_forever, args=[0.01], daemon=True).start()
         yield f"redis://127.0.0.1:{proxy.server_address[1]}"
         proxy.shutdown()
 
@@ -65,7 +65,7 @@ def distant_url(redis: Redis) -> Iterator[str]:
 @pytest.mark.parametrize("name", CASES)
 def test_the_release_precedes_the_last_byte(name: str, redis: Redis, distant_url: str) -> None:
     command, requests = CASES[name]
-    jobs = Concurrency(1, name=name, store=redis.url, lease_ms=3_600_000, deadline_ms=30_000)
+    jobs = Concurrency(1, name=name, store=redis.url, lease_ms=3_600_000)
     jobs.ready(None)
     with serve(command.split(), NAME=name, LIMITS=distant_url) as server:
         for method, path, status in requests:
