@@ -1,7 +1,7 @@
 # One pull request per ecosystem and month.
 #
-# These stay old on purpose: python/requirements-oldest.txt, python/tests/older, node/test/oldest, and
-# bindings/java/pom.xml, whose versions are those that Debian packages.
+# These stay old on purpose: node/test/oldest, and bindings/java/pom.xml, whose versions are those that Debian packages.
+# The locks in python/ must agree with each other, so `scripts/lock_python.sh --upgrade` updates them together.
 version: 2
 updates:
   - package-ecosystem: github-actions
@@ -21,18 +21,8 @@ updates:
       crates: { patterns: ["*"] }
 
   - package-ecosystem: pip
-    directories: [/python, /benches, /node/build, /site, /tests/peers/python]
+    directories: [/benches, /node/build, /site, /tests/peers/python]
     schedule: { interval: monthly }
-    # pyproject.toml has the minimum versions for users.
-    exclude-paths: ["**/requirements-oldest.txt", "**/older/**", "**/pyproject.toml"]
-    ignore:
-      # Later versions drop Python 3.10. `make test-latest` covers the frameworks among them.
-      - { dependency-name: django, update-types: ["version-update:semver-major"] }
-      - dependency-name: django-stubs
-      - dependency-name: fastapi
-      - dependency-name: numpy
-      - dependency-name: uvicorn
-      - dependency-name: websockets
     groups:
       python: { patterns: ["*"] }
 

@@ -43,7 +43,9 @@ def copy_checkout() -> None:
 
 
 def install_python_packages() -> None:
-    names = re.findall(r"(?m)^(\S+?)==", (COPY / "python/requirements.txt").read_text())
+    # Only the direct dependencies, without their bounds.
+    listed = "".join((COPY / "python" / name).read_text() for name in ("requirements.in", "requirements-all.in"))
+    names = re.findall(r"(?m)^\w[\w.-]*", listed)
     [wheel] = TARGET.glob("python/wheel/*.whl")
     run("python", "-m", "venv", VENV)
     run(VENV / "bin/pip", "install", "--quiet", "--no-compile", wheel, *names)
