@@ -11,6 +11,7 @@ import { Limiter, RateLimited, pacedFetch } from "ratelimit-rs";
 import { startApi } from "../support/paced-api.mjs";
 import { blocksOf, programOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 
 for (const Sdk of [OpenAI, Anthropic]) {
   test(`${Sdk.name} retries a 429 through the limiter, and retries and wraps a denial`, async (context) => {
@@ -28,7 +29,7 @@ test("the guide settles, streams, cancels a wait, and reports a denial", async (
   context.after(() => redis.server.kill("SIGKILL"));
   const page = readFileSync(new URL("../../../docs/guides/pacing.md", import.meta.url), "utf8")
     .replace("redis://127.0.0.1:6379", redis.url).replaceAll("500000/day", "9000 + 1/day");
-  const { code } = transformSync(`${programOf(blocksOf(page))}
+  const { code } = transformSync(`${addLongDeadlines(programOf(blocksOf(page)))}
     const client = pacedOpenAI().withOptions({ maxRetries: 0 });
     await calls.block("127.0.0.1 blocked", { ms: 600_000 });
     await calls.block("127.0.0.1 paused", { ms: 60_000 });

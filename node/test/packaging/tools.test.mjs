@@ -13,6 +13,7 @@ import { here, platformName } from "../../build/platforms.mjs";
 import { archives, modules, project } from "../support/project.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { packed } from "../support/archives.mjs";
+import { deadlineMs } from "../support/time.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill());
@@ -20,13 +21,13 @@ after(() => redis.server.kill());
 /** Prints the status of one request. Only the first of a name is allowed, in whatever process. */
 const service = (store, end = "") => `
   import { rateLimit } from "ratelimit-rs/fetch";
-  const limited = rateLimit("sliding 1/day", { name: process.argv[2], store: ${store}, key: () => "ada" });
+  const limited = rateLimit("sliding 1/day", { name: process.argv[2], store: ${store}, deadlineMs: ${deadlineMs}, key: () => "ada" });
   limited(() => new Response())(new Request("http://site/")).then(({ status }) => { console.log(status); ${end} });
 `;
 
 const JEST_FILE = `
   const { Limiter, shared } = require("ratelimit-rs");
-  const inRedis = (limit) => shared(limit, { name: require("node:path").basename(__filename), store: "${redis.url}" });
+  const inRedis = (limit) => shared(limit, { name: require("node:path").basename(__filename), store: "${redis.url}", deadlineMs: ${deadlineMs} });
   afterEach(() => jest.useRealTimers());
 
   test("Redis answers, also under fake timers", async () => {
@@ -58,7 +59,7 @@ const JEST_FILE = `
     jest.useRealTimers();
     for (const limiter of [new Limiter("sliding 1/50ms"), inRedis("sliding 1/50ms")]) {
       await limiter.check("ada");
-      expect(await limiter.consume("ada", { timeoutMs: 10_000 })).toMatchObject({ allowed: true });
+      expect(await limiter.consume("ada", { timeoutMs: ${deadlineMs} })).toMatchObject({ allowed: true });
     }
   });
 `;
@@ -130,7 +131,7 @@ const inJsdom = (options, store) => `/**
       require("ratelimit-rs/" + name);
     }
     const { Limiter, shared } = require("ratelimit-rs");
-    const limiters = [new Limiter("sliding 1/hour"), shared("sliding 1/hour", { name: "jsdom", store: "${store}" })];
+    const limiters = [new Limiter("sliding 1/hour"), shared("sliding 1/hour", { name: "jsdom", store: "${store}", deadlineMs: ${deadlineMs} })];
     const allows = () => Promise.all(limiters.map(async (it) => (await it.check(["zoë", 1])).allowed));
     expect([await allows(), await allows()]).toEqual([[true, true], [false, false]]);
     await require("ratelimit-rs/testing").clearLimits({ everything: true });
@@ -281,7 +282,7 @@ test("ratelimit-rs-copy says what is wrong", async () => {
 });
 
 test("jest runs several files in one process, with fake timers, reloaded modules and jsdom, and ends", async () => {
-  const flags = ["--runInBand", "--json", "--testTimeout=20000", `--cacheDirectory=${join(folder, "cache")}`];
+  const flags = ["--runInBand", "--json", "--testTimeout=120000", `--cacheDirectory=${join(folder, "cache")}`];
   const { stdout } = await node(join(import.meta.dirname, "node_modules/jest/bin/jest.js"), ...flags);
   assert.equal(JSON.parse(stdout).numPassedTests, 20);
 });

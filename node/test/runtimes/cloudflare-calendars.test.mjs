@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { startWorker } from "./workerd.mjs";
+import { deadlineMs } from "../support/time.mjs";
 
 const PROGRAM = `
   import { onWarning, shared } from "ratelimit-rs";
@@ -23,7 +24,7 @@ const PROGRAM = `
     async fetch(request, env) {
       if (request.method === "GET") return Response.json(warnings);
       const [{ limit, view = limit, store = "RateLimitStore", ...options }, method, ...args] = await request.json();
-      const limiter = shared(limit, { name: "api", store: env[store], deadlineMs: 30_000, ...options }).withLimits(view);
+      const limiter = shared(limit, { name: "api", store: env[store], deadlineMs: ${deadlineMs}, ...options }).withLimits(view);
       const result = await limiter[method](...args).catch(({ code, message }) => ({ code, message }));
       return Response.json(result);
     },
@@ -51,7 +52,7 @@ test("usage has each policy, under the limits of the view", async () => {
 
 test("an older object does not turn the limit off: the local fallback decides, and usage is an error", async () => {
   const limiter = { limit: "sliding 1/day; 5/month", store: "Older" };
-  const decisions = [await call(limiter, "consume", "ada", { timeoutMs: 10_000 }), await call(limiter, "check", "ada")];
+  const decisions = [await call(limiter, "consume", "ada", { timeoutMs: deadlineMs }), await call(limiter, "check", "ada")];
   assert.deepEqual(decisions.map(({ allowed, decidedBy }) => [allowed, decidedBy]), [[true, "local"], [false, "local"]]);
   assert.match(String(await worker.json("/")), /is outdated, so .*does not know this policy/);
   const denied = await call({ ...limiter, name: "closed", onStoreError: "deny" }, "check", "ada");

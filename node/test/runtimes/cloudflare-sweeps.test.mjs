@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { startWorker } from "./workerd.mjs";
+import { deadlineMs } from "../support/time.mjs";
 
 const DAY_MS = 86_400_000;
 const REQUESTS = 1000;
@@ -32,7 +33,7 @@ const worker = await startWorker({ after }, `
       // Cloudflare can evict an object between any two calls.
       const object = () => new RateLimitStore({ storage });
       const store = { idFromName() {}, get: () => ({ fetch: (...sent) => object().fetch(new Request(...sent)) }) };
-      const limiter = shared(limit, { name: "api", store });
+      const limiter = shared(limit, { name: "api", store, deadlineMs: ${deadlineMs} });
       for (let index = 0; index < ${REQUESTS}; index++) {
         nowMs += overMs / ${REQUESTS};
         if (alarmMs !== null && alarmMs <= nowMs) await ((alarmMs = null), object().alarm());

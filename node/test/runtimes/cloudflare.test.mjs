@@ -6,6 +6,7 @@ import * as native from "ratelimit-rs";
 import { until } from "../support/programs.mjs";
 import { LIMITS, answersOf } from "../support/store-calls.mjs";
 import { startWorker } from "./workerd.mjs";
+import { deadlineMs } from "../support/time.mjs";
 
 const PROGRAM = `
   import * as api from "ratelimit-rs";
@@ -54,7 +55,7 @@ const PROGRAM = `
       if (pathname === "/warnings") return Response.json(warnings.splice(0));
       if (pathname === "/object") return env.Watched.getByName(await request.text()).fetch("http://object/" + search);
       const [{ limit, store = "RateLimitStore", ...others }, ...args] = await request.json();
-      const options = { name: "api", store: { ...env, overloaded }[store], ...others };
+      const options = { name: "api", store: { ...env, overloaded }[store], deadlineMs: ${deadlineMs}, ...others };
       if (pathname === "/all") return Response.json(await answersOf(api, limit, options));
       return Response.json(await api.shared(limit, options)[pathname.slice(1)](...args));
     },
@@ -140,9 +141,9 @@ test("counts that version 1 has stored are found", async () => {
   }
 });
 
-for (const [store, cause] of [["WithoutSql", /SQL/], ["Other", /not one of ratelimit/], ["Silent", /1000 ms/]]) {
+for (const [store, cause, more] of [["WithoutSql", /SQL/], ["Other", /not one of ratelimit/], ["Silent", /100 ms/, { deadlineMs: 100 }]]) {
   test(`with the class ${store} onStoreError decides, and a warning says why`, async () => {
-    const ask = (onStoreError) => call({ limit: "sliding 1/day", name: onStoreError, store, onStoreError }, "check", "ada");
+    const ask = (onStoreError) => call({ limit: "sliding 1/day", name: onStoreError, store, onStoreError, ...more }, "check", "ada");
     const decisions = await Promise.all(["allow", "deny", "local", "local"].map(ask));
     const [allow, deny, ...local] = decisions.map(({ allowed }) => allowed);
     assert.deepEqual([allow, deny, local.toSorted()], [true, false, [false, true]]);
@@ -172,7 +173,7 @@ for (const error of [
 ]) {
   test(`the error "${error}" does not turn the limit off`, async () => {
     const limiter = { limit: "sliding 1/day", store: "Exhausted" };
-    assert.equal((await call(limiter, "consume", error, { timeoutMs: 5000 })).decidedBy, "local");
+    assert.equal((await call(limiter, "consume", error, { timeoutMs: deadlineMs })).decidedBy, "local");
     assert.equal((await call(limiter, "check", error)).allowed, false);
   });
 }

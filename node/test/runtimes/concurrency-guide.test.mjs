@@ -10,6 +10,7 @@ import { pathToFileURL } from "node:url";
 import { blocksOf, programOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { served } from "../support/servers.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 
 const page = readFileSync(join(import.meta.dirname, "../../../docs/guides/concurrency.md"), "utf8");
 const folder = join(import.meta.dirname, "node_modules/.concurrency-guide");
@@ -21,9 +22,7 @@ async function load(context, title, names) {
   const redis = await startRedis();
   context.after(() => redis.server.kill("SIGKILL"));
   const section = page.split(/^## /m).find((text) => text.startsWith(`${title}\n`));
-  // A slow machine must not cause a store failure.
-  const store = `store: "${redis.url}", deadlineMs: 60_000`;
-  const program = programOf(blocksOf(section)).replaceAll('store: "redis://127.0.0.1:6379"', store);
+  const program = addLongDeadlines(programOf(blocksOf(section))).replaceAll("redis://127.0.0.1:6379", redis.url);
   const file = join(folder, `${new URL(redis.url).port}.mjs`);
   writeFileSync(file, `${program}\nexport { ${names} };`);
   return { redis, ...(await import(pathToFileURL(file))) };

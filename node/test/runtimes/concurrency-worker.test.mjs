@@ -8,13 +8,15 @@ import Redis from "ioredis";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
+import { deadlineMs } from "../support/time.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
 
-const program = (store, deadlineMs) => `
+const program = (store, { deadlineMs, leaseMs }) => `
   import { env } from "cloudflare:workers";
   import { onWarning, redisThrough } from "ratelimit-rs";
   import { concurrency } from "ratelimit-rs/concurrency";
   import { rateLimit } from "ratelimit-rs/fetch";
+  import { advanceClocks } from "../support/worker-clock.mjs";
   export { RateLimitStore } from "ratelimit-rs/cloudflare";
 
   onWarning(() => {});
@@ -24,7 +26,7 @@ const program = (store, deadlineMs) => `
     return result;
   }
   const options = { name: "jobs", store: ${store}, deadlineMs: ${deadlineMs} };
-  const limits = [1000, 3_600_000].map((leaseMs) => concurrency(1, { ...options, leaseMs }));
+  const limits = [${leaseMs}, 3_600_000].map((leaseMs) => concurrency(1, { ...options, leaseMs }));
   const jobsOf = ({ url }) => limits[url.endsWith("?long") ? 1 : 0];
   const limited = rateLimit(jobsOf, { key: () => "a" });
   const pull = (controller) => scheduler.wait(20).then(() => controller.enqueue(new Uint8Array(4096)));
@@ -38,6 +40,7 @@ const program = (store, deadlineMs) => `
       while (isWorking) await scheduler.wait(20);
       return new Response("hello");
     }),
+    "/outlast-lease": () => Response.json(advanceClocks(${1.2 * leaseMs}) ?? null),
     "/working": () => Response.json(isWorking),
     "/finish": () => Response.json((isWorking = false)),
     "/count": async (request) => Response.json(await jobsOf(request).inFlight("a")),
@@ -49,8 +52,8 @@ const program = (store, deadlineMs) => `
   };
   export default { fetch: (request) => routes[new URL(request.url).pathname](request) };`;
 
-async function start(context, store, { deadlineMs, ...settings } = {}) {
-  const worker = await startWorker(context, program(store, deadlineMs), settings);
+async function start(context, store, { options, ...settings } = {}) {
+  const worker = await startWorker(context, program(store, { deadlineMs, leaseMs: 300_000, ...options }), settings);
   const open = (path) => get(new URL(path, worker.url), { agent: false }).on("error", () => {});
   return {
     ...worker,
@@ -68,14 +71,14 @@ async function start(context, store, { deadlineMs, ...settings } = {}) {
 const isRelease = (command) => command.at(-1).startsWith("D ");
 
 /** Starts a worker over a Redis server. `isLost` picks the commands that fail before they reach it. */
-async function startOverRedis(context, { isLost = () => false, deadlineMs } = {}) {
+async function startOverRedis(context, { isLost = () => false, ...options } = {}) {
   const { url, server } = await startRedis();
   const client = new Redis(url);
   context.after(() => {
     client.disconnect();
     server.kill("SIGKILL");
   });
-  const REDIS = async (request) => {
+  const forward = async (request) => {
     const command = await request.json();
     if (isLost(command)) return new Response(JSON.stringify({ error: "lost" }));
     const reply = await client.call(...command).then(
@@ -84,8 +87,8 @@ async function startOverRedis(context, { isLost = () => false, deadlineMs } = {}
     );
     return new Response(JSON.stringify(reply));
   };
-  const worker = await start(context, "redisThrough(send)", { deadlineMs, serviceBindings: { REDIS } });
-  const origin = concurrency(1, { name: "jobs", store: url, leaseMs: 3_600_000, deadlineMs: 60_000 });
+  const worker = await start(context, "redisThrough(send)", { options, serviceBindings: { REDIS: forward } });
+  const origin = concurrency(1, { name: "jobs", store: url, leaseMs: 3_600_000, deadlineMs });
   return { ...worker, client, server, origin };
 }
 
@@ -100,16 +103,12 @@ describe("a worker", { concurrency: true }, () => {
       await holds(0, "?long");
 
       const stream = await respond("/stream?long");
-      // Only a renewal can keep a short lease. Retry, because the lease expires if a busy machine stalls the worker.
-      async function countAfterLease() {
-        const short = await respond("/stream");
-        await sleep(1200);
-        const count = await json("/count");
-        short.destroy();
-        await holds(0);
-        return count;
-      }
-      await until(countAfterLease, (count) => count === 1);
+      // Only a renewal can keep the shorter lease.
+      const short = await respond("/stream");
+      await json("/outlast-lease");
+      await holds(1);
+      short.destroy();
+      await holds(0);
       assert.equal((await respond("/?long")).statusCode, 429);
       stream.destroy();
       await holds(0, "?long");
@@ -125,7 +124,7 @@ describe("a worker", { concurrency: true }, () => {
   }
 
   test("counts its own live leases while Redis is stopped", async (context) => {
-    const { json, respond, holds, client, server } = await startOverRedis(context);
+    const { json, respond, holds, client, server } = await startOverRedis(context, { deadlineMs: 1000, leaseMs: 1000 });
     const stream = await respond("/stream?long");
     await until(
       () => client.dbsize(),
@@ -145,7 +144,7 @@ describe("a worker", { concurrency: true }, () => {
     test(`resends a lost release after its response to ${path}`, async (context) => {
       let releases = 0;
       const isLost = (command) => isRelease(command) && ++releases <= 2;
-      const { respond, origin } = await startOverRedis(context, { isLost, deadlineMs: 60_000 });
+      const { respond, origin } = await startOverRedis(context, { isLost });
       assert.equal((await respond(`${path}?long`)).statusCode, 200);
       await until(
         () => releases,
@@ -156,7 +155,7 @@ describe("a worker", { concurrency: true }, () => {
   }
 
   test("shares its reservations with an origin server", async (context) => {
-    const { json, origin } = await startOverRedis(context, { deadlineMs: 60_000 });
+    const { json, origin } = await startOverRedis(context);
     assert.equal(await json("/reserve?long"), true);
     await assert.rejects(origin.hold("a"), { name: "RateLimited" });
     await origin.release("a", { id: "ü" });

@@ -7,6 +7,7 @@ import { startFront } from "../support/redis-front.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { target } from "../../build/system.mjs";
 import { startWorker } from "./workerd.mjs";
+import { deadlineMs } from "../support/time.mjs";
 
 const WORKER = `
   import { Redis } from "@upstash/redis/cloudflare";
@@ -15,14 +16,14 @@ const WORKER = `
   import { byHeader, rateLimit } from "ratelimit-rs/fetch";
   const redis = new Redis(env.UPSTASH);
   const store = redisThrough((args) => redis.exec(args));
-  const limited = rateLimit("sliding 100/day", { name: "api", store, key: byHeader("x-user") });
+  const limited = rateLimit("sliding 100/day", { name: "api", store, deadlineMs: ${deadlineMs}, key: byHeader("x-user") });
   export default { fetch: limited(() => new Response()) };
 `;
 
 const NODE = `
   const { byHeader, rateLimit } = require("ratelimit-rs/express");
   const app = require("express")();
-  app.use(rateLimit("sliding 100/day", { name: "api", store: process.env.REDIS_URL, key: byHeader("x-user") }));
+  app.use(rateLimit("sliding 100/day", { name: "api", store: process.env.REDIS_URL, deadlineMs: ${deadlineMs}, key: byHeader("x-user") }));
   app.get("/", (request, response) => response.end());
   const server = app.listen(0, "127.0.0.1", () => console.log("http://127.0.0.1:" + server.address().port));
 `;
@@ -30,7 +31,7 @@ const NODE = `
 const PYTHON = `
 import http.server, os, ratelimit, redis
 client = redis.Redis.from_url(os.environ["REDIS_URL"])
-limiter = ratelimit.shared("sliding 100/day", name="api", store=ratelimit.redis_through(client.execute_command))
+limiter = ratelimit.shared("sliding 100/day", name="api", store=ratelimit.redis_through(client.execute_command), deadline_ms=${deadlineMs})
 
 class Api(http.server.BaseHTTPRequestHandler):
     def do_GET(self):

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { startWorker } from "./workerd.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 // Where the packages of the examples are installed.
@@ -27,7 +28,7 @@ async function expectLimits(ask) {
 }
 
 for (const name of ["express", "fastify", "hono"]) {
-  test(`the example for ${name} counts failed logins only`, { timeout: 30_000 }, async () => {
+  test(`the example for ${name} counts failed logins only`, async () => {
     const env = { ...process.env, PORT: "0" };
     const server = spawn(process.execPath, ["server.js"], { cwd: join(folder, name), env, stdio: ["ignore", "pipe", "inherit"] });
     try {
@@ -42,13 +43,13 @@ for (const name of ["express", "fastify", "hono"]) {
 
 const read = (file) => readFileSync(join(folder, file), "utf8");
 
-test("the example for a worker counts failed logins only", { timeout: 30_000 }, async (context) => {
+test("the example for a worker counts failed logins only", async (context) => {
   await expectLimits((await startWorker(context, read("worker/worker.js"))).fetch);
 });
 
-test("the example for Durable Objects goes on counting after a restart", { timeout: 30_000 }, async (context) => {
+test("the example for Durable Objects goes on counting after a restart", async (context) => {
   const [, binding, className] = /name = "(.*)"\s+class_name = "(.*)"/.exec(read("durable-object/wrangler.toml"));
-  const worker = await startWorker(context, read("durable-object/worker.js"), {
+  const worker = await startWorker(context, addLongDeadlines(read("durable-object/worker.js")), {
     durableObjects: { [binding]: { className, useSQLite: true } }, durableObjectsPersist: join(folder, "objects"),
   });
   const ask = async (client = "192.0.2.1") => (await worker.fetch("/", { headers: { "cf-connecting-ip": client } })).status;

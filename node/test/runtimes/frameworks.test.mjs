@@ -11,6 +11,7 @@ import { pathToFileURL } from "node:url";
 import { blocksOf, pagesOf } from "../support/pages.mjs";
 import { project } from "../support/project.mjs";
 import { freePort, startRedis } from "../support/redis.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));
@@ -49,7 +50,7 @@ const APPLICATIONS = {
 
 /** Builds an application with the files and the build script of its section, and returns its directory. */
 async function build(name, { packages, bin, files }) {
-  const recipes = blocksOf(sections[name]).map((block) => [/^\/\/ (\S+)\n/.exec(block)[1], block.replace("/minute", "/day")]);
+  const recipes = blocksOf(sections[name]).map((block) => [/^\/\/ (\S+)\n/.exec(block)[1], addLongDeadlines(block).replace("/minute", "/366d")]);
   const [, manifest = `{ "scripts": { "build": "${bin} build" } }`] = /^```json\n(.*?)^```$/ms.exec(sections[name]) ?? [];
   const { folder, npm } = await project({}, undefined, { type: "module", ...JSON.parse(manifest) });
   const inProject = (file) => (mkdirSync(dirname(join(folder, file)), { recursive: true }), join(folder, file));

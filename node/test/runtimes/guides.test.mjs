@@ -8,6 +8,7 @@ import { pathToFileURL } from "node:url";
 import { setClock } from "ratelimit-rs/testing";
 import { blocksOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 
 const HOUR_MS = 3_600_000;
 const REDIS = "redis://127.0.0.1:6379";
@@ -71,8 +72,7 @@ test("the rate of a bucket follows the plan", async (context) => {
 test("parallel workers count and reset separately", async (context) => {
   const redis = await startRedis();
   context.after(() => redis.server.kill("SIGKILL"));
-  // On an overloaded machine, the fallback must not decide in place of Redis.
-  const recipe = codeOf("tests.md", "Run tests in parallel").replace(`${REDIS}"`, `${redis.url}", deadlineMs: 60_000`);
+  const recipe = addLongDeadlines(codeOf("tests.md", "Run tests in parallel")).replace(REDIS, redis.url);
   const file = join(folder, "worker.mjs");
   writeFileSync(
     file,

@@ -13,6 +13,7 @@ import { pagesOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { startFront } from "../support/redis-front.mjs";
 import { served, statuses } from "../support/servers.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 import { expectWarnings } from "../support/web-warnings.mjs";
 
 const directory = join(import.meta.dirname, "node_modules/.migrating");
@@ -30,11 +31,10 @@ const FENCES = { before: "javascript", after: "[jt]s" };
 
 /** Makes periods long, so that no window or deadline ends in a test. Timers cannot exceed 24 days. */
 function withLongPeriods(code) {
-  return code
+  return addLongDeadlines(code)
     .replace(/(?<=\d\/)(minute|15m)(?=")/g, "20d")
     .replace("15 * 60 * 1000", "20 * 86_400_000")
     .replace("duration: 60", "duration: 20 * 86_400")
-    .replace("onStoreError:", "deadlineMs: 60_000, onStoreError:")
     .replaceAll('"1 minute"', '"366 days"');
 }
 
@@ -135,7 +135,7 @@ section("Coming from limiter", ONLY_AFTER, assertTenSearchesEach);
 
 section("Pass the numbers in each call", ONLY_AFTER, async (load) => {
   const hit = await load("hit");
-  for (const isAllowed of [true, true, false]) assert.equal(await hit("search", "ada", 2, 3600), isAllowed);
+  for (const isAllowed of [true, true, false]) assert.equal(await hit("search", "ada", 2, 366 * 86_400), isAllowed);
 });
 
 test("every section has a test", () => assert.deepEqual([...untested.keys()], []));

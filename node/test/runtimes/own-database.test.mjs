@@ -6,7 +6,7 @@ import { isBuiltin } from "node:module";
 import { join, resolve } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { until } from "../support/programs.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 import { startWorker } from "./workerd.mjs";
 
 const examples = join(import.meta.dirname, "../../../examples/own-database");
@@ -105,7 +105,7 @@ test("D1: 20 of 40 concurrent requests pass, and the cron trigger deletes only e
   const example = readFileSync(join(examples, "d1.mjs"), "utf8");
   const [createTable] = /CREATE TABLE .*/.exec(example);
   // The other routes stand for Wrangler and the cron trigger.
-  const program = `${example.replace("export default", "const worker =")}
+  const program = `${addLongDeadlines(example).replace("export default", "const worker =")}
     import { shared } from "ratelimit-rs";
     const limiter = shared("sliding 1/minute", { name: "other", store, deadlineMs: 60_000 });
     const routes = {
@@ -123,21 +123,12 @@ test("D1: 20 of 40 concurrent requests pass, and the cron trigger deletes only e
   const { fetch, json } = await startWorker(context, program, { d1Databases: ["DB"] });
   await json("/create");
 
-  let clients = 0;
-  async function burst() {
-    const headers = { "CF-Connecting-IP": `192.0.2.${++clients}` };
-    let degraded = 0;
-    async function send() {
-      const response = await fetch("/", { headers });
-      const isDegraded = (await response.text()).includes("temporary-reduced-capacity");
-      if (isDegraded) degraded++;
-      return isDegraded ? undefined : response.status;
-    }
-    const statuses = await Promise.all(Array.from({ length: 40 }, () => until(send, Boolean)));
-    return { statuses, degraded, passed: statuses.filter((status) => status === 200).length };
+  async function send() {
+    const response = await fetch("/", { headers: { "CF-Connecting-IP": "192.0.2.1" } });
+    await response.text();
+    return response.status;
   }
-  // An overloaded machine misses the deadline. The late grant then denies others until it is rolled back.
-  const { statuses } = await until(burst, ({ passed, degraded }) => passed >= 20 || degraded === 0);
+  const statuses = await Promise.all(Array.from({ length: 40 }, send));
   assert.deepEqual(statuses.toSorted(), [...Array(20).fill(200), ...Array(20).fill(429)]);
 
   await json("/old");

@@ -8,6 +8,7 @@ import { blocksOf, pagesOf } from "../support/pages.mjs";
 import { startFront } from "../support/redis-front.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { startWorker } from "./workerd.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 
 const redis = await startRedis();
 const front = await startFront(redis.url);
@@ -23,7 +24,7 @@ const pages = pagesOf("worker");
 const programs = pages.flatMap(({ text }) => blocksOf(text));
 
 async function allowsFive(context, program, settings) {
-  const worker = await startWorker(context, program, settings);
+  const worker = await startWorker(context, addLongDeadlines(program), settings);
   const statuses = [];
   for (let call = 0; call < 6; call++) statuses.push((await worker.fetch("/")).status);
   assert.deepEqual(statuses, [200, 200, 200, 200, 200, 429], program);

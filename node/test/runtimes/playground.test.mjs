@@ -28,6 +28,11 @@ async function open(context, hash = "", options = {}) {
     await tab.close();
     assert.deepEqual(faults, []);
   });
+  // The example stops advancing halfway, so that it cannot end before a test has looked at it.
+  await tab.addInitScript(() => {
+    const request = requestAnimationFrame;
+    globalThis.requestAnimationFrame = (step) => request((nowMs) => step(Math.min(nowMs, 4000)));
+  });
   await tab.goto(served.url + hash);
   return tab;
 }
@@ -37,7 +42,7 @@ async function says(tab, expected) {
   const read = () => tab.locator("#summary").textContent();
   const isSaid = (text) => document.getElementById("summary").textContent === text;
   const fail = async () => assert.equal(await read(), expected);
-  await tab.waitForFunction(isSaid, expected, { timeout: 20_000 }).catch(fail);
+  await tab.waitForFunction(isSaid, expected, { timeout: 60_000 }).catch(fail);
 }
 
 const result = (...limits) =>

@@ -9,6 +9,7 @@ import { createAdaptorServer } from "@hono/node-server";
 import { blocksOf, pagesOf, programOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { served, statuses } from "../support/servers.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 
 export const modules = join(import.meta.dirname, "node_modules");
 export const folder = join(modules, ".recipes");
@@ -46,7 +47,7 @@ const app = express().use((request, _, next) => (Object.assign(request, { user: 
 export let files = 0;
 export function write(text, name = `${files}.mjs`) {
   files += 1;
-  writeFileSync(join(folder, name), programOf([text]));
+  writeFileSync(join(folder, name), addLongDeadlines(programOf([text])));
   return join(folder, name);
 }
 export const load = (text, names = "app") => import(pathToFileURL(write(`${text}\nexport { ${names} };`)));

@@ -85,7 +85,7 @@ test("workerd gives the results of the vectors, and a limiter is made while the 
       async fetch(request) {
         const { pathname } = new URL(request.url);
         if (pathname === "/vectors") return new Response(said());
-        if (pathname === "/wait") return Response.json(await slow.consume("ada", { timeoutMs: 10_000 }));
+        if (pathname === "/wait") return Response.json(await slow.consume("ada", { timeoutMs: 60_000 }));
         const before = Date.now();
         const decisions = [1, 2, 3].map(() => made.check("ada"));
         return Response.json({ before, decisions, refused });

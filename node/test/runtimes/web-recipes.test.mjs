@@ -15,6 +15,7 @@ import {
   WEB, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, post, redis, sections, serve,
   write,
 } from "./recipes.mjs";
+import { stopwatch } from "../support/time.mjs";
 
 const QUICK_START = "docs/quickstart/javascript.md";
 const LOGIN = "docs/guides/login.md";
@@ -142,8 +143,10 @@ const LOGINS = {
   async "Lock out"(context, code) {
     const app = await serve(context, codeOf(`${LOGIN}#Limit failed logins`) + code);
     await passes(app, "/signin", 6, from("203.0.113.3", RIGHT));
+    const seconds = stopwatch();
     await limits(app, "/signin", 5, guess("203.0.113.3", "Ada"));
-    assert.equal((await app.ask("/signin", from("203.0.113.3", RIGHT))).headers["retry-after"], "900");
+    const retryAfter = (await app.ask("/signin", from("203.0.113.3", RIGHT))).headers["retry-after"];
+    assert.ok(retryAfter <= 900 && retryAfter >= 900 - seconds(), retryAfter);
     await limits(app, "/signin", 0, guess("203.0.113.3", "\uff41da "));
     await passes(app, "/signin", 1, from("203.0.113.4", RIGHT));
     for (const name of ["bob", "eve", "joe"]) await limits(app, "/signin", 5, guess("203.0.113.3", name));

@@ -26,8 +26,8 @@ const PROGRAM = `
   import { rateLimit as onHono } from "ratelimit-rs/hono";
   import { decisions, rateLimit } from "ratelimit-rs/fetch";
   const app = new Hono();
-  app.all("/hono", onHono("2/day"), (context) => context.text("hello"));
-  const plain = rateLimit("2/day")((request) => new Response("limits: " + decisions(request).length));
+  app.all("/hono", onHono("sliding 2/day"), (context) => context.text("hello"));
+  const plain = rateLimit("sliding 2/day")((request) => new Response("limits: " + decisions(request).length));
   const fetch = (request, ...others) =>
     new URL(request.url).pathname === "/hono" ? app.fetch(request, ...others) : plain(request, ...others);
 `;
@@ -63,7 +63,7 @@ for (const [name, serve, ...command] of [
   ["Deno", 'Deno.serve({ port: 0, hostname: "127.0.0.1", onListen: ({ port }) => console.log(port) }, fetch);',
     "deno", "run", "--no-prompt", "--allow-net=127.0.0.1", "--node-modules-dir=manual"],
 ]) {
-  test(`${name} limits by the address of the connection`, { timeout: 60_000 }, async () => {
+  test(`${name} limits by the address of the connection`, async () => {
     const file = join(folder, `${name}.mjs`);
     writeFileSync(file, PROGRAM + serve);
     const [runtime, ...flags] = command;
@@ -91,7 +91,7 @@ async function bundled(program, conditions, plugins = []) {
   return outputFiles[0].text;
 }
 
-test("workerd limits by the address that Cloudflare sets", { timeout: 60_000 }, async () => {
+test("workerd limits by the address that Cloudflare sets", async () => {
   const contents = await bundled(`${PROGRAM} export default { fetch };`, ["workerd", "import"]);
   const miniflare = new Miniflare({
     modules: [
@@ -115,7 +115,7 @@ test("workerd limits by the address that Cloudflare sets", { timeout: 60_000 }, 
   }
 });
 
-test("Vercel's edge runtime limits by the key that is given, and asks for one", { timeout: 60_000 }, async () => {
+test("Vercel's edge runtime limits by the key that is given, and asks for one", async () => {
   const text = await bundled(`
     import { byIp, rateLimit } from "ratelimit-rs/fetch";
     try { rateLimit("1/day"); } catch (error) { globalThis.refused = error.message; }
@@ -142,7 +142,7 @@ for (const [platform, call, decidedBy, kept] of [
   ["another", 'consume("ada", { timeoutMs: 5000 })', "local", 0],
 ]) {
   const what = kept ? "keeps a request alive for its store" : "has no waitUntil, so a timeout counts as busy";
-  test(`the edge runtime under ${platform} ${what}: ${call}`, { timeout: 60_000 }, async () => {
+  test(`the edge runtime under ${platform} ${what}: ${call}`, async () => {
     const text = await bundled(`
       import { onWarning, shared } from "ratelimit-rs";
       onWarning(() => {});

@@ -5,11 +5,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { Miniflare } from "miniflare";
 import { until } from "../support/programs.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
+import { deadlineMs } from "../support/time.mjs";
 
 const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fetch";
   export default { fetch: rateLimit("sliding 5/minute", ${options})(() => new Response()) };`;
@@ -52,20 +52,20 @@ for (const [names, files, work] of [
   ["Limiter", "ratelimit", `const limiter = new Limiter("sliding 1/50ms", { lockoutMs: 1 });
     new Limiter("1/day", { maxIdentities: 1 }).checkMany(["ada", "bob"]);
     limiter.settle("ada", limiter.check("ada"), 2), limiter.usage("ada"), limiter.restore(limiter.save());
-    await Promise.all([limiter.consume("ada", { timeoutMs: 9000 }), limiter.consume("ada", { timeoutMs: 1 })]);
+    await Promise.all([limiter.consume("ada", { timeoutMs: 60_000 }), limiter.consume("ada", { timeoutMs: 1 })]);
     limiter[Symbol.dispose]();`],
   ["Limiter, checkAll, consumeAll", "all ratelimit waiting", `
     const parts = ["sliding 2/50ms", "sliding 1/50ms"].map((text) => [new Limiter(text), "ada"]);
     await checkAll(parts), await checkAll(parts);
-    await Promise.all([9000, 9000, 1].map((timeoutMs) => consumeAll(parts, { timeoutMs })));`],
+    await Promise.all([60_000, 60_000, 1].map((timeoutMs) => consumeAll(parts, { timeoutMs })));`],
   ["shared", "ratelimit stores waiting", `let count = 0;
     await shared("1/day", { name: "own", store: () => ++count }).consume("ada", { timeoutMs: 1 });
     const limiter = shared("sliding 1/50ms", { name: "api", store: "memory://" });
-    await limiter.ready(9000), await limiter.check("ada", 2), await limiter.usage("ada");`],
+    await limiter.ready(60_000), await limiter.check("ada", 2), await limiter.usage("ada");`],
   ["shared, swapStore", "ratelimit stores swap waiting", `const rows = new Map();
     const swap = (key, old, next) => (rows.get(key) ?? null) === old && Boolean(rows.set(key, next));
     const limiter = shared("sliding 1/50ms", { name: "api", store: swapStore({ load: (key) => rows.get(key), swap }) });
-    await limiter.ready(9000), await limiter.check("ada"), await limiter.consume("ada", { timeoutMs: 9000 });`],
+    await limiter.ready(60_000), await limiter.check("ada"), await limiter.consume("ada", { timeoutMs: 60_000 });`],
 ]) {
   test(`a worker that imports ${names} works with only the files ${files}`, async (context) => {
     const program = `import { ${names} } from "ratelimit-rs";
@@ -142,12 +142,12 @@ const WAITING = `
   const limiters = {
     "Limiter": new Limiter("sliding 1/200ms"),
     "memory": shared("sliding 1/200ms", { name: "calls", store: "memory://" }),
-    "objects": shared("sliding 1/200ms", { name: "calls", store: env.LIMITS }),
+    "objects": shared("sliding 1/200ms", { name: "calls", store: env.LIMITS, deadlineMs: ${deadlineMs} }),
   };
   export default {
     async fetch(request) {
       const [, name, key, leavesAfterMs] = new URL(request.url).pathname.split("/");
-      const wait = () => limiters[name].consume(key, { timeoutMs: 20_000 });
+      const wait = () => limiters[name].consume(key, { timeoutMs: 60_000 });
       if (leavesAfterMs === undefined) return Response.json(await wait());
       await limiters[name].check(key);
       void wait();
@@ -178,7 +178,7 @@ test("a middleware limits without weak references, and clearLimits finds it", as
     import { env } from "cloudflare:workers";
     import { clearLimits, rateLimit } from "ratelimit-rs/fetch";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
-    const limited = rateLimit("sliding 1/day", { name: "site", store: env.LIMITS })(() => new Response());
+    const limited = rateLimit("sliding 1/day", { name: "site", store: env.LIMITS, deadlineMs: ${deadlineMs} })(() => new Response());
     export default {
       async fetch(request) {
         if (request.url.endsWith("/clear")) await clearLimits();
@@ -194,16 +194,18 @@ test("requests that end before their answers do not make a healthy store count a
   const worker = await startWorker(context, `
     import { env } from "cloudflare:workers";
     import { shared } from "ratelimit-rs";
+    import { advanceClocks } from "../support/worker-clock.mjs";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
-    const limiter = shared("sliding 2/day", { name: "api", store: env.LIMITS });
+    const limiter = shared("sliding 2/day", { name: "api", store: env.LIMITS, deadlineMs: ${deadlineMs} });
     export default {
       async fetch({ url }) {
+        if (url.endsWith("/outlast-deadline")) return Response.json(advanceClocks(${deadlineMs + 100}) ?? null);
         const decided = limiter.check(url);
         return Response.json(url.endsWith("/leave") || (await decided));
       },
     };`, { durableObjects });
   for (let request = 0; request < 6; request++) await worker.json("/leave");
-  await sleep(1100); // Longer than the deadline.
+  await worker.json("/outlast-deadline");
   const decisions = await Promise.all([1, 2, 3, 4].map(() => worker.json("/stay")));
   assert.deepEqual(decisions.map(({ allowed, degraded }) => degraded ?? allowed).toSorted(), [false, false, true, true]);
 });
@@ -216,6 +218,7 @@ test("a reply that comes after its request has ended is read, so a slow store do
     import { RateLimitStore } from "ratelimit-rs/cloudflare";
     import { rateLimit } from "ratelimit-rs/fetch";
     import { rateLimit as onHono } from "ratelimit-rs/hono";
+    import { stopClocks } from "../support/worker-clock.mjs";
     onWarning(() => {});
     let [isHeld, messages] = [true, []];
     export class Slow extends RateLimitStore {
@@ -233,7 +236,8 @@ test("a reply that comes after its request has ended is read, so a slow store do
       .get("/direct", async (context) => context.body(null, (await direct.check("ada")).allowed ? 200 : 429))
       .get("/fetch", ({ req }) => plain(req.raw))
       .get("/hono", onHono("sliding 1/day", options("hono")), (context) => context.body(null))
-      .get("/release", (context) => ((isHeld = false), context.json(messages)));
+      // From then on, no deadline can expire.
+      .get("/release", (context) => (stopClocks(), (isHeld = false), context.json(messages)));
   `, { durableObjects: { LIMITS: { className: "Slow", useSQLite: true } } });
   const statuses = () => Promise.all(["/direct", "/fetch", "/hono"].map(async (path) => {
     const response = await worker.fetch(path);

@@ -188,3 +188,25 @@ test("the cache of client addresses does not keep the headers that they came fro
   const { stdout } = await run(process.execPath, ["--expose-gc", "--eval", program], { cwd: import.meta.dirname });
   assert.ok(Number(stdout) < 20e6, `${stdout} bytes`);
 });
+
+test("100,000 aborted waiters free their memory", async () => {
+  const program = `
+    import { Limiter } from "ratelimit-rs";
+    const limiter = new Limiter("1/366d", { maxWaiters: 100_000 });
+    limiter.check("ada");
+    async function round(count) {
+      const controller = new AbortController();
+      const waits = Array.from({ length: count }, () => limiter.consume("ada", { timeoutMs: Infinity, signal: controller.signal }));
+      controller.abort();
+      for (const wait of waits) await wait.catch(() => {});
+    }
+    const used = () => { gc(); const { heapUsed } = process.memoryUsage(); return heapUsed; };
+    await round(1000);
+    const before = used();
+    await round(100_000);
+    await new Promise((turn) => setImmediate(turn));
+    console.log(used() - before);`;
+  const flags = ["--expose-gc", "--input-type=module", "--eval", program];
+  const bytes = Number((await run(process.execPath, flags, { cwd: import.meta.dirname })).stdout);
+  assert.ok(bytes < 5_000_000, `${bytes} bytes are left`);
+});

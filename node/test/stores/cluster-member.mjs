@@ -2,10 +2,11 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster, shared } from "ratelimit-rs";
+import { deadlineMs } from "../support/time.mjs";
 
 const { addresses, listen, secret } = JSON.parse(process.argv[2]);
 const cluster = Cluster.join(addresses, { listen, secret });
-const options = { name: "login", store: cluster };
+const options = { name: "login", store: cluster, deadlineMs };
 const limiter = shared("10/366d", options);
 // While the processes do not know each other, each decides alone.
 while ((await limiter.check("warm")).degraded) await sleep(20);

@@ -27,7 +27,7 @@ describe("leases", { concurrency: true }, () => {
     ["a client in WebAssembly", wasm, wasm.redisThrough(send)],
   ]) {
     test(`with ${name}, are renewed until their release`, async () => {
-      const options = { name, leaseMs: 1000, deadlineMs: 30_000 };
+      const options = { name, leaseMs: 1000 };
       const observer = native.concurrency(1, { ...options, store: `${url}/0` });
       // It waits, because a grant that takes longer than the lease to arrive is discarded.
       const lease = await api.concurrency(1, { ...options, store }).hold("a", { timeoutMs: 60_000 });

@@ -6,15 +6,16 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { Redis as Upstash } from "@upstash/redis";
 import { Redis } from "ioredis";
-import * as native from "ratelimit-rs";
 import { rateLimit } from "ratelimit-rs/fetch";
-import * as wasm from "ratelimit-rs/wasm";
 import { createClient, createCluster } from "redis";
 import { until } from "../support/programs.mjs";
 import { startFront } from "../support/redis-front.mjs";
 import { freePort, startRedis } from "../support/redis.mjs";
 import { LIMITS, answersOf } from "../support/store-calls.mjs";
+import { builds } from "../support/builds.mjs";
+import { deadlineMs } from "../support/time.mjs";
 
+const { native } = Object.fromEntries(builds);
 const { url, server } = await startRedis();
 const front = await startFront(url);
 const ioredis = new Redis(url);
@@ -33,7 +34,7 @@ const CLIENTS = {
   "@upstash/redis": (args) => upstash.exec(args),
 };
 
-for (const [build, api] of Object.entries({ native, wasm })) {
+for (const [build, api] of builds) {
   for (const [client, send] of Object.entries(CLIENTS)) {
     const name = `${build} with ${client}`;
     const store = api.redisThrough(send);
@@ -95,16 +96,16 @@ for (const [build, api] of Object.entries({ native, wasm })) {
     assert.throws(() => open(send, { keyLocking: true }), /unknown option keyLocking; expected one of allowKeyLocking/);
   });
 
-  for (const [fault, send, cause] of [
+  for (const [fault, send, cause, more] of [
     ["is not connected", (args) => createClient({ url }).sendCommand(args), /client is closed/],
     ["throws at once", (args) => nodeRedis.call(...args), /not a function/],
     ["returns nothing", () => {}, /undefined/],
-    ["never answers", () => new Promise(() => {}), /1000 ms/],
+    ["never answers", () => new Promise(() => {}), /20 ms/, { deadlineMs: 20 }],
   ]) {
     test(`${build}: a client that ${fault} is a failed store, and a warning says why`, async () => {
       const warnings = [];
       api.onWarning(({ message }) => warnings.push(message));
-      const limiter = api.shared("sliding 5/day", { name: fault, store: api.redisThrough(send), onStoreError: "deny" });
+      const limiter = api.shared("sliding 5/day", { name: fault, store: api.redisThrough(send), onStoreError: "deny", ...more });
       const { allowed, degraded } = await limiter.check("ada");
       assert.deepEqual({ allowed, degraded }, { allowed: false, degraded: true });
       assert.match(warnings.join("\n"), cause);
@@ -114,7 +115,7 @@ for (const [build, api] of Object.entries({ native, wasm })) {
 
 test("a middleware takes it as store, with costs and refunds", async () => {
   const store = native.redisThrough(CLIENTS.ioredis);
-  const limited = rateLimit("sliding 4/day", { name: "login", store, key: () => "ada", cost: 2, refundIf: [[200, 399]] });
+  const limited = rateLimit("sliding 4/day", { name: "login", store, deadlineMs, key: () => "ada", cost: 2, refundIf: [[200, 399]] });
   const handler = limited((_, status) => new Response(null, { status }));
   const statuses = [];
   for (const status of [200, 200, 401, 401, 200]) statuses.push((await handler(new Request("http://site/"), status)).status);
@@ -155,7 +156,7 @@ for (const [name, handle] of Object.entries({
     const { onWarning, redisThrough, shared } = await import(`${import.meta.resolve("ratelimit-rs/wasm")}?${name}`);
     const codes = [];
     onWarning(({ code }) => codes.push(code));
-    const open = (send) => shared("sliding 99/day", { name, store: redisThrough(send) });
+    const open = (send) => shared("sliding 99/day", { name, store: redisThrough(send), deadlineMs });
     for (let request = 0; request < 5; request++) await handle(open);
     assert.deepEqual(codes, []);
     for (let request = 0; request < 25; request++) await handle(open);
@@ -171,7 +172,7 @@ test("a mock whose Lua has 32-bit integers is a failed store", async () => {
     if (command === "EVALSHA") throw new Error("NOSCRIPT No matching script. Please use EVAL.");
     return ioredis.call(command, script.replace(/2147483647 ?\+ ?1/, "-2147483648"), ...rest);
   });
-  const limiter = native.shared("sliding 1/day", { name: "mock", store, onStoreError: "local", deadlineMs: 30_000 });
+  const limiter = native.shared("sliding 1/day", { name: "mock", store, onStoreError: "local" });
   const decisions = [await limiter.check("ada"), await limiter.check("ada")];
   assert.deepEqual(decisions.map(({ allowed, decidedBy }) => [allowed, decidedBy]), [[true, "local"], [false, "local"]]);
   assert.match(warnings.join(), /ioredis-mock cannot run the script/);

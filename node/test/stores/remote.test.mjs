@@ -8,10 +8,13 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
-import { Cluster, onWarning, shared } from "ratelimit-rs";
+import { Cluster, onWarning, shared as sharedWithDefaults } from "ratelimit-rs";
 import * as wasm from "ratelimit-rs/wasm";
 import { until } from "../support/programs.mjs";
 import { freePort, startRedis } from "../support/redis.mjs";
+import { deadlineMs, withLongDeadline } from "../support/time.mjs";
+
+const shared = withLongDeadline(sharedWithDefaults);
 
 const run = promisify(execFile);
 const forEver = { timeoutMs: Infinity };
@@ -19,7 +22,7 @@ let redis;
 before(async () => (redis = await startRedis()));
 after(() => redis.server.kill("SIGKILL"));
 
-const options = (name, more) => ({ name, store: redis.url, ...more });
+const options = (name, more) => ({ name, store: redis.url, deadlineMs, ...more });
 /** Redis replies in order, so earlier calls have their permits or are queued when this resolves. */
 const roundTrip = (limiter) => limiter.remaining("ada");
 
@@ -47,7 +50,7 @@ const PROGRAM = `
   const { shared } = require("ratelimit-rs");
   const { parentPort, workerData } = require("node:worker_threads");
   const [url, calls] = workerData ?? JSON.parse(process.argv[1]);
-  const limiter = shared("50/366d", { name: "exact", store: url });
+  const limiter = shared("50/366d", { name: "exact", store: url, deadlineMs: ${deadlineMs} });
   Promise.all(Array.from({ length: calls }, () => limiter.check("ada"))).then((all) => {
     const count = all.filter(({ allowed }) => allowed).length;
     if (parentPort) parentPort.postMessage(count); else console.log(count);
@@ -78,9 +81,9 @@ test("calls wait for permits in Redis in their order, and an aborted one takes n
   }
   await Promise.all(calls);
   assert.deepEqual(order, [0, 1, 2, 3, 4]);
-  const daily = shared("1/366d", options("aborts"));
+  const daily = shared("sliding 1/day", options("aborts"));
   const decision = await daily.check("ada");
-  assert.equal((await daily.consume("ada", { timeoutMs: 1000 })).timedOut, true);
+  assert.equal((await daily.consume("ada", { timeoutMs: deadlineMs })).timedOut, true);
   const controller = new AbortController();
   const wait = daily.consume("ada", { ...forEver, signal: controller.signal });
   await roundTrip(daily);
@@ -115,14 +118,15 @@ test("a refund reaches a grant that Redis made after the deadline", async (conte
   const own = await startRedis();
   context.after(() => own.server.kill("SIGKILL"));
   onWarning(() => {});
-  const limiter = shared("sliding 3/day", { name: "late", store: own.url });
-  const stored = (count) => until(() => limiter.peek("ada"), ({ degraded, remaining }) => !degraded && remaining === count - 1);
+  const limiter = sharedWithDefaults("sliding 3/day", { name: "late", store: own.url });
+  const patient = shared("sliding 3/day", { name: "late", store: own.url });
+  const stored = (count) => until(() => patient.peek("ada"), ({ degraded, remaining }) => !degraded && remaining === count - 1);
   await stored(3);
   own.server.kill("SIGSTOP");
   const decision = await limiter.check("ada");
   own.server.kill("SIGCONT");
   await stored(2);
-  await limiter.refund("ada", decision);
+  await patient.refund("ada", decision);
   await stored(3);
 });
 
@@ -131,7 +135,7 @@ test("while Redis is stopped this process counts, and a refund goes to the limit
   context.after(() => own.server.kill("SIGKILL"));
   const warnings = [];
   onWarning((warning) => warnings.push(warning));
-  const limiter = shared("1/366d", { name: "stopped", store: own.url, onStoreError: "local" });
+  const limiter = sharedWithDefaults("1/366d", { name: "stopped", store: own.url, onStoreError: "local" });
   await limiter.ready(Infinity);
   own.server.kill("SIGSTOP");
   const decision = await limiter.check("ada");

@@ -34,7 +34,7 @@ for (const [build, { Limiter, checkAll, internal, onWarning, redisThrough, share
   test(`${build}: a key that a wrong clock has left in next year is clamped through a client`, async () => {
     const warnings = [];
     onWarning(({ message }) => warnings.push(message));
-    const api = shared("sliding 1/hour", { name: `${build} clamped`, store: stores.redisThrough, deadlineMs: 30_000 });
+    const api = shared("sliding 1/hour", { name: `${build} clamped`, store: stores.redisThrough });
     await api.checkAt("ada", Date.now() + 365 * 86_400_000);
     assert.equal((await api.check("ada")).retryAfterMs, 3_600_000);
     assert.match(warnings.join(), /a clock was wrong/);
@@ -43,7 +43,7 @@ for (const [build, { Limiter, checkAll, internal, onWarning, redisThrough, share
   if (build === "native") {
     test("native: PostgreSQL decides for separate limiters", async () => {
       for (const allowed of [true, true, false]) {
-        const limiter = shared("sliding 2/day", { name: "decided", store: postgres.url, deadlineMs: 30_000 });
+        const limiter = shared("sliding 2/day", { name: "decided", store: postgres.url });
         const decision = await limiter.check("ada");
         assert.deepEqual([decision.allowed, decision.degraded], [allowed, undefined]);
       }

@@ -12,6 +12,7 @@ import { clearLimits as clearMiddleware, rateLimit } from "ratelimit-rs/fetch";
 import { clearLimits, disableLimits, setClock } from "ratelimit-rs/testing";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
+import { deadlineMs } from "../support/time.mjs";
 
 setFlagsFromString("--expose-gc");
 const gc = runInNewContext("gc");
@@ -23,7 +24,7 @@ const kinds = {
   Limiter: (policies) => new Limiter(policies),
   "memory://": (policies) => shared(policies, { name: "helpers", store: "memory://" }),
 };
-const inRedis = (policies) => shared(policies, { name: "helpers", store: redis.url });
+const inRedis = (policies) => shared(policies, { name: "helpers", store: redis.url, deadlineMs });
 const allows = async (limiter) => (await limiter.check("ada")).allowed;
 const partsOf = (...limiters) => limiters.map((limiter) => [limiter, "ada"]);
 
@@ -79,7 +80,7 @@ for (const store of ["memory://", redis.url]) {
   test(`${store.split(":")[0]}: a collected limiter of a plan function is cleared`, async () => {
     const returned = [];
     const plan = () => {
-      returned.push(new WeakRef(shared(HOURLY, { name: "plan", store })));
+      returned.push(new WeakRef(shared(HOURLY, { name: "plan", store, deadlineMs })));
       return returned.at(-1).deref();
     };
     const handler = rateLimit(plan, { key: () => "ada" })(() => new Response());

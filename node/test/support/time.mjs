@@ -3,9 +3,6 @@
 /** The deadline of every test that needs a store's reply. */
 export const deadlineMs = 60_000;
 
-/** The deadline of a test that holds the reply back, but whose calls must not expire while they are being started. */
-export const SHORT_DEADLINE_MS = 250;
-
 /** Gives `shared` or `concurrency` the long deadline by default. `deadlineMs: undefined` selects the package's own. */
 export const withLongDeadline = (open) => (limit, options) =>
   open(limit, options?.store === undefined ? options : { deadlineMs, ...options });

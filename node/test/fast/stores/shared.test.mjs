@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { rateLimit } from "ratelimit-rs/fetch";
 import { builds } from "../../support/builds.mjs";
 import { until } from "../../support/programs.mjs";
-import { CLOCK_TICK_MS, SHORT_DEADLINE_MS, stopwatch } from "../../support/time.mjs";
+import { CLOCK_TICK_MS, stopwatch } from "../../support/time.mjs";
 
 const blockThread = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
@@ -120,7 +120,7 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     const store = async (key) => (isBusy && !key.endsWith("other") ? new Promise(() => {}) : 9);
     // The two share their circuit breaker and deny cache.
     const patient = shared("2/366d", options(store));
-    const limiter = shared("2/366d", options(store, { deadlineMs: SHORT_DEADLINE_MS }));
+    const limiter = shared("2/366d", options(store, { deadlineMs: 250 }));
     await patient.check("eve");
     isBusy = true;
     const hanging = ["eve", "ada", "ada", "ada"].map((key) => limiter.check(key));
@@ -172,10 +172,15 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
   });
 
   test(`${name}: an answer that came while the thread was busy still counts`, async () => {
-    const limiter = shared("3/366d", options(() => sleep(5).then(() => 1), { deadlineMs: SHORT_DEADLINE_MS }));
-    const asked = limiter.check("ada");
-    blockThread(SHORT_DEADLINE_MS + CLOCK_TICK_MS);
-    assert.equal((await asked).degraded, undefined);
+    function startCheck() {
+      const limiter = shared("3/366d", options(() => sleep(5, 1), { deadlineMs: 10 }));
+      const decision = limiter.check("ada");
+      return { decision, isInFlight: limiter.stats().allowed === 0 };
+    }
+    // A stall can use up the deadline before the call is even sent.
+    const { decision } = await until(startCheck, ({ isInFlight }) => isInFlight);
+    blockThread(50);
+    assert.equal((await decision).degraded, undefined);
   });
 
   test(`${name}: what a store cannot do is an error`, async () => {

@@ -5,7 +5,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { builds } from "../../support/concurrency-builds.mjs";
 import { until } from "../../support/programs.mjs";
 import { table } from "../../support/swap-table.mjs";
-import { deadlineMs, SHORT_DEADLINE_MS } from "../../support/time.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 
 const never = () => new Promise(() => {});
 const down = () => Promise.reject(new Error("pool exhausted"));
@@ -40,7 +40,7 @@ for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
         () => warnings.join("\n"),
         (text) => pattern.test(text),
       );
-    return { limiter, patient, warned };
+    return { limiter, patient, warned, warnings };
   }
 
   for (const onStoreError of ["allow", "local", "deny"]) {
@@ -75,14 +75,18 @@ for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
   });
 
   test(`${build}: under contention a charge counts locally, and consume waits`, async () => {
-    const { state, functions } = contended();
-    const { limiter } = open(functions, { deadlineMs: SHORT_DEADLINE_MS });
-    // They start together, and lose their first swap before the event loop turns.
-    const waited = limiter.consume("ada", { timeoutMs: 120_000 });
-    const charged = limiter.charge("ada", 1);
-    assert.deepEqual(outcome(await charged), [true, "local"]);
-    state.isContended = false;
-    assert.deepEqual(outcome(await waited), [true, undefined]);
+    async function contend() {
+      const { state, functions } = contended();
+      const { limiter, warnings } = open(functions, { deadlineMs: 100 });
+      const waited = limiter.consume("ada", { timeoutMs: 120_000 });
+      const charged = await limiter.charge("ada", 1);
+      state.isContended = false;
+      return { charged, waited: await waited, warnings };
+    }
+    // A stall can cause a timeout without a lost swap. That is no contention, and has its own test.
+    const { charged, waited } = await until(contend, ({ warnings }) => !warnings.join().includes("no answer after"));
+    assert.deepEqual(outcome(charged), [true, "local"]);
+    assert.deepEqual(outcome(waited), [true, undefined]);
   });
 
   for (const [title, broken, warning] of [

@@ -237,28 +237,6 @@ test("a long wait has a timer of at most 2^31 - 1 ms", async () => {
   assert.equal(left, 0);
 });
 
-test("100,000 aborted waiters free their memory", () => {
-  const program = `
-    import { Limiter } from "ratelimit-rs";
-    const limiter = new Limiter("1/366d", { maxWaiters: 100_000 });
-    limiter.check("ada");
-    async function round(count) {
-      const controller = new AbortController();
-      const waits = Array.from({ length: count }, () => limiter.consume("ada", { timeoutMs: Infinity, signal: controller.signal }));
-      controller.abort();
-      for (const wait of waits) await wait.catch(() => {});
-    }
-    const used = () => { gc(); const { heapUsed } = process.memoryUsage(); return heapUsed; };
-    await round(1000);
-    const before = used();
-    await round(100_000);
-    await new Promise((turn) => setImmediate(turn));
-    console.log(used() - before);`;
-  const flags = ["--expose-gc", "--input-type=module", "--eval", program];
-  const bytes = Number(execFileSync(process.execPath, flags, { cwd: import.meta.dirname }));
-  assert.ok(bytes < 5_000_000, `${bytes} bytes are left`);
-});
-
 test("a refund in another thread wakes a waiter", async () => {
   const [[, { Limiter }]] = builds;
   const limiter = new Limiter("1/366d");

@@ -7,6 +7,7 @@ import { after, test } from "node:test";
 import { MessageChannel, receiveMessageOnPort } from "node:worker_threads";
 import { builds } from "../../support/builds.mjs";
 import { freePort, startRedis } from "../../support/redis.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));
@@ -22,7 +23,7 @@ const COPIES = { json: (value) => JSON.parse(JSON.stringify(value)), structuredC
 
 for (const [build, { Limiter, ManualClock, checkAll, consumeAll, shared }] of builds) {
   const inStore = (limit, name, options) =>
-    shared(limit, { name, store: build === "native" ? redis.url : "memory://", deadlineMs: 30_000, ...options });
+    shared(limit, { name, store: build === "native" ? redis.url : "memory://", ...options });
 
   test(`${build}: a part is settled once, also by concurrent calls`, async () => {
     for (const [index, take] of [checkAll, (parts) => consumeAll(parts, { timeoutMs: 30_000 })].entries()) {
@@ -118,7 +119,7 @@ for (const [build, { Limiter, ManualClock, checkAll, consumeAll, shared }] of bu
 const [[, { onWarning, shared }]] = builds;
 
 test("another process settles and refunds the decisions that a job carries", async (context) => {
-  const options = { name: "jobs", store: redis.url, deadlineMs: 30_000 };
+  const options = { name: "jobs", store: redis.url, deadlineMs };
   const tokens = shared(SLIDING, options);
   const worker = fork(join(import.meta.dirname, "held-worker.mjs"), [SLIDING, JSON.stringify(options)], { serialization: "advanced" });
   context.after(() => worker.kill());
@@ -130,7 +131,7 @@ test("another process settles and refunds the decisions that a job carries", asy
 
 test("a copy of a degraded decision refunds nothing in a store that never counted it", async () => {
   onWarning(() => {});
-  const tokens = shared(BUCKET, { name: "degraded", store: redis.url, deadlineMs: 30_000 });
+  const tokens = shared(BUCKET, { name: "degraded", store: redis.url });
   await tokens.check("ada", 6000);
   for (const onStoreError of ["allow", "local"]) {
     const cutOff = shared(BUCKET, { name: "degraded", store: `redis://127.0.0.1:${await freePort()}`, onStoreError });

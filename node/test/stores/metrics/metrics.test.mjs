@@ -12,9 +12,9 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { promisify } from "node:util";
+import { isDeepStrictEqual, promisify } from "node:util";
 import { Registry } from "prom-client";
-import { Cluster, Limiter, onWarning, shared } from "ratelimit-rs";
+import { Cluster, Limiter, onWarning, shared as sharedWithDefaults } from "ratelimit-rs";
 import onFastify from "ratelimit-rs/fastify";
 import { rateLimit } from "ratelimit-rs/fetch";
 import { RateLimitModule } from "ratelimit-rs/nest";
@@ -24,6 +24,9 @@ import { builds } from "../../support/builds.mjs";
 import { until } from "../../support/programs.mjs";
 import { freePort, startRedis } from "../../support/redis.mjs";
 import { served } from "../../support/servers.mjs";
+import { withLongDeadline } from "../../support/time.mjs";
+
+const shared = withLongDeadline(sharedWithDefaults);
 
 const redis = await startRedis();
 const folder = mkdtempSync(join(tmpdir(), "ratelimit-metrics-"));
@@ -100,7 +103,7 @@ for (const [library, register] of Object.entries(EXPORTERS)) {
   }
 
   test(`${library}: Redis has no key gauges, and its failure is counted`, async () => {
-    const up = shared("sliding 2/day", { name: library, store: redis.url, deadlineMs: 30_000 });
+    const up = shared("sliding 2/day", { name: library, store: redis.url });
     const down = shared("sliding 2/day", { name: library, store: `redis://127.0.0.1:${await freePort()}` });
     for (const limiter of [up, down]) await limiter.check("ada");
     assert.deepEqual(withoutZeros(await register({ up, down })()), {
@@ -122,13 +125,11 @@ for (const [library, register] of Object.entries(EXPORTERS)) {
     const clusters = addresses.map((listen) => Cluster.join(addresses, { listen }));
     const [a, b, url] = [...clusters, await clusterUrl(`127.0.0.1:${await freePort()}`)].map((store) => shared("1/s", { name: "a", store }));
     const collect = register({ a, b, url });
-    await until(() => clusters.map((cluster) => cluster.status().leader), ([one, other]) => one !== undefined && one === other);
-    const [leader, follower] = clusters[0].status().isLeader ? "ab" : "ba";
-    const samples = await until(collect, (samples) => samples["cluster_role url leader"] === 1);
-    assert.deepEqual(withoutZeros(samples), {
+    const expected = ([leader, follower]) => ({
       "cluster_members a connected": 1, "cluster_members b connected": 1, "cluster_members url missing": 1,
       [`cluster_role ${leader} leader`]: 1, [`cluster_role ${follower} follower`]: 1, "cluster_role url leader": 1,
     });
+    await until(collect, (samples) => isDeepStrictEqual(withoutZeros(samples), expected(clusters[0].status().isLeader ? "ab" : "ba")));
     await Promise.all(clusters.map((cluster) => cluster.leave()));
     assert.deepEqual(Object.values(only(await collect(), /^cluster_role [ab] /)), [0, 0, 0, 0]);
   });

@@ -135,6 +135,18 @@ test("a Fetch body keeps its last byte if its reader transfers the chunks", asyn
   assert.equal(String(Buffer.concat(chunks)), "hello");
 });
 
+for (const [chunk, encoding] of [["é€😀"], ["c3a9", "hex"]]) {
+  test(`a string in ${encoding ?? "UTF-8"} that completes Content-Length waits for the release`, async (context) => {
+    const [store, bytes] = [pausable(), Buffer.from(chunk, encoding)];
+    const app = await onExpress(context, store, (response) => {
+      response.set("content-length", String(bytes.length)).write(chunk, encoding);
+      // By then Node.js has sent the chunk, unless it is held.
+      process.nextTick(() => response.end());
+    });
+    assert.equal(await bodyAfterRelease(app, store, "/"), String(bytes));
+  });
+}
+
 test("a compressed response waits for the release", async (context) => {
   const store = pausable();
   const app = await onExpress(context, store, (response) => response.send(LARGE), compression());

@@ -7,6 +7,7 @@ import { rateLimit as onNext } from "ratelimit-rs/next";
 import { startRedis } from "../../support/redis.mjs";
 import { frameworks, start, statuses } from "../../support/servers.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
+import { deadlineMs } from "../../support/time.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));
@@ -52,8 +53,8 @@ const cases = (name) => [
   ["null as plan", () => null, {}, UNLIMITED],
   ["an unknown plan", () => {}, {}, UNLIMITED, /^missing_limit: .*undefined/],
   ["a number as plan", () => 5, {}, FAILED],
-  ["a store", TWO, { name, store: redis.url }, LIMITED],
-  ["plans in that store", () => "sliding 2 per day", { name, store: redis.url }, [429, 429, 429]],
+  ["a store", TWO, { name, store: redis.url, deadlineMs }, LIMITED],
+  ["plans in that store", () => "sliding 2 per day", { name, store: redis.url, deadlineMs }, [429, 429, 429]],
   ["an undefined store", TWO, { store: undefined, onStoreError: "deny" }, LIMITED],
 ];
 
@@ -67,8 +68,8 @@ const ignored = () => [
   [TWO, { skipSuccessfulRequests: "true" }, LIMITED, /it is "true"/],
   [TWO, { skipSuccessfulRequests: true, skipFailedRequests: true }, UNLIMITED, /no request counts/],
   [TWO, { requestWasSuccessful: key }, LIMITED, /requestWasSuccessful/],
-  [shared("2/366d", { name: "a", store: freshStore() }), { cost: 2, refundIf: () => true }, LIMITED, /: cost/, /: refundIf/],
-  [() => "2/366d", { name: "a", store: freshStore(), cost: () => 2 }, LIMITED, /^ignored_option: cost/],
+  [shared("2/366d", { name: "a", store: freshStore(), deadlineMs }), { cost: 2, refundIf: () => true }, LIMITED, /: cost/, /: refundIf/],
+  [() => "2/366d", { name: "a", store: freshStore(), deadlineMs, cost: () => 2 }, LIMITED, /^ignored_option: cost/],
 ];
 
 const WRONG = [
@@ -98,7 +99,7 @@ const plain = (limited, handler = limited(() => new Response("hello"))) => ({ as
 
 // It is the first test, because it clears the limits of all earlier ones.
 test("clearLimits clears limits in memory, of plans and in Redis, and disableLimits turns them off", async () => {
-  const all = [[TWO], [() => TWO], [TWO, { name: "cleared", store: redis.url }]];
+  const all = [[TWO], [() => TWO], [TWO, { name: "cleared", store: redis.url, deadlineMs }]];
   for (const app of all.map(([limit, options]) => plain(rateLimit(limit, { key, ...options })))) {
     assert.deepEqual(await statuses(app, "/", 3), LIMITED);
     await clearLimits();
