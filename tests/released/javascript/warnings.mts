@@ -53,8 +53,8 @@ globalThis.fetch = (input) => Promise.resolve().then(() => paced(input));
 await fetch("http://localhost/");
 expectWarning("global_fetch");
 
-import { APP_FILTER, NestFactory } from "@nestjs/core";
 import { Controller, Get, Module } from "@nestjs/common";
+import { APP_FILTER, NestFactory } from "@nestjs/core";
 import { FastifyAdapter, type NestFastifyApplication } from "@nestjs/platform-fastify";
 import { RateLimitModule } from "ratelimit-rs/nest";
 
