@@ -34,8 +34,10 @@ func TestASerializedDecisionCanBeSettledAndRefunded(t *testing.T) {
 	for name, carry := range map[string]func(from, to any) error{"json": throughJSON, "gob": throughGob} {
 		t.Run(name, func(t *testing.T) {
 			store := Store("file://"+fileStoreDir(t), "tokens")
-			producer, worker := MustNew("sliding 9000/hour", store), MustNew("sliding 9000/hour", store)
-			alone := MustNew("sliding 9/hour", Store("unix://"+t.TempDir()+"/missing", "calls"), OnStoreError(LocalOnError))
+			producer := MustNew("sliding 9000/hour", store, longDeadline)
+			worker := MustNew("sliding 9000/hour", store, longDeadline)
+			missing := Store("unix://"+t.TempDir()+"/missing", "calls")
+			alone := MustNew("sliding 9/hour", missing, OnStoreError(LocalOnError), longDeadline)
 			sent := job{Decision: must(producer.CheckCost("ada", 4000)), Key: "ada"}
 			sent.All = must(CheckAll(producer.Request("bob", 70), alone.Request("bob", 2)))
 

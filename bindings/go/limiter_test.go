@@ -160,7 +160,7 @@ func TestWrongDurationsAreErrors(t *testing.T) {
 }
 
 func TestManyKeysAreCheckedInOneCall(t *testing.T) {
-	limiter := MustNew("1/day")
+	limiter := MustNew("sliding 1/day")
 	decisions, err := limiter.CheckMany([]string{"ada", "", "bob", "ada"}, 1)
 	if err != nil {
 		t.Fatal(err)
@@ -176,7 +176,7 @@ func TestManyKeysAreCheckedInOneCall(t *testing.T) {
 }
 
 func TestAStateIsSavedWhileOthersChangeIt(t *testing.T) {
-	limiter := MustNew("5/day")
+	limiter := MustNew("5/day", stopped(0))
 	done := make(chan bool)
 	go func() {
 		defer close(done)
@@ -194,12 +194,12 @@ func TestAStateIsSavedWhileOthersChangeIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := MustNew("5/day").Restore(saved); err != nil {
+		if _, err := MustNew("5/day", stopped(0)).Restore(saved); err != nil {
 			t.Fatal(err)
 		}
 	}
 	saved, _ := limiter.Save()
-	restored, err := MustNew("5/day").Restore(saved)
+	restored, err := MustNew("5/day", stopped(0)).Restore(saved)
 	expect(t, fmt.Sprint(restored, err), "{20000 0} <nil>")
 	saved[len(saved)/2]++
 	if _, err := limiter.Restore(saved); !errors.Is(err, ErrDamaged) {
@@ -211,7 +211,7 @@ func TestLimitersWithTheSameFolderShareOneLimit(t *testing.T) {
 	folder := fileStoreDir(t)
 	limiters := make([]*Limiter, 2)
 	for i := range limiters {
-		limiters[i] = MustNew("3/day", Shared(folder, "login"), OnStoreError(DenyOnError))
+		limiters[i] = MustNew("sliding 3/day", Shared(folder, "login"), OnStoreError(DenyOnError), longDeadline)
 	}
 	var allowed int
 	for i := 0; i < 6; i++ {
@@ -236,10 +236,11 @@ func TestADecisionWithoutTheFileIsDegradedAndCausesAWarning(t *testing.T) {
 	folder := fileStoreDir(t)
 	var limiter *Limiter
 	var warnings []string
-	limiter = MustNew("10/day", Shared(folder, "login"), OnStoreError(LocalOnError), OnWarning(func(message string) {
+	onWarning := OnWarning(func(message string) {
 		// The function can use the limiter.
 		warnings = append(warnings, fmt.Sprint(limiter.Remaining("ada"), " left: ", message))
-	}))
+	})
+	limiter = MustNew("sliding 10/day", Shared(folder, "login"), OnStoreError(LocalOnError), longDeadline, onWarning)
 	expect(t, limiter.Check("ada").Degraded(), false)
 
 	// The file says that it has more slots than it has, so no call can use it.
@@ -255,11 +256,14 @@ func TestADecisionWithoutTheFileIsDegradedAndCausesAWarning(t *testing.T) {
 	if _, err := file.WriteAt([]byte{255, 255, 255, 255}, 324); err != nil {
 		t.Fatal(err)
 	}
+	began := time.Now()
 	decision := limiter.Check("ada")
 	expect(t, decision.Degraded(), true)
 	expect(t, decision.Remaining, uint32(9))
 	expect(t, limiter.Refund("ada", decision), uint32(1))
-	if len(warnings) != 1 || !strings.Contains(warnings[0], "this process counts alone") {
+	// The warning can be repeated once a second.
+	most := 1 + int(time.Since(began).Seconds())
+	if len(warnings) == 0 || len(warnings) > most || !strings.Contains(warnings[0], "this process counts alone") {
 		t.Errorf("got %q", warnings)
 	}
 }

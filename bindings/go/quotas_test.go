@@ -70,7 +70,7 @@ func TestPlansCostsAndLockoutsHoldInEachStore(t *testing.T) {
 	for _, store := range eachStore(t, address) {
 		t.Run(store[:4], func(t *testing.T) {
 			ctx, calls := context.Background(), MustNew("sliding 5/day")
-			api := MustNew("sliding 10/day", Store(store, address), Lockout(time.Hour))
+			api := MustNew("sliding 10/day", Store(store, address), Lockout(time.Hour), longDeadline)
 			expect(t, api.Ready(ctx), nil)
 			paid := must(api.WithLimits("sliding 100/day"))
 			requests := []Request{calls.Parts("a", "b").Request(1), paid.Request("ada", 60)}

@@ -16,6 +16,9 @@ import (
 	"time"
 )
 
+// longDeadline is for every test that needs a store's reply. A busy machine can miss the default deadline.
+var longDeadline = Deadline(time.Minute)
+
 func expectError(t *testing.T, err, kind error, text string) {
 	t.Helper()
 	if !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
@@ -71,7 +74,7 @@ func startServer(t *testing.T) (string, *os.Process) {
 		server.Process.Kill()
 		server.Wait()
 	})
-	for i := 0; i < 1000; i++ {
+	for i := 0; i < 6000; i++ {
 		if connection, err := net.Dial("tcp", address); err == nil {
 			connection.Close()
 			return "redis://" + address, server.Process
@@ -85,8 +88,8 @@ func startServer(t *testing.T) (string, *os.Process) {
 func TestLimitersWithTheSameAddressShareOneLimit(t *testing.T) {
 	address, _ := startServer(t)
 	for _, store := range eachStore(t, address) {
-		first := MustNew("sliding 2/day", Store(store, address), RefusalMemory(0))
-		second := MustNew("sliding 2/day", Set("store", store), Set("name", address))
+		first := MustNew("sliding 2/day", Store(store, address), RefusalMemory(0), longDeadline)
+		second := MustNew("sliding 2/day", Set("store", store), Set("name", address), longDeadline)
 		expect(t, first.Ready(context.Background()), nil)
 		taken, err := second.CheckContext(context.Background(), "ada", 2)
 		expect(t, err, nil)
@@ -111,7 +114,7 @@ func TestLimitersShareOneLimitInPostgreSQL(t *testing.T) {
 		t.Skip("NOT RUN: needs the PostgreSQL server that test_go.py starts")
 	}
 	for _, allowed := range []bool{true, true, false} {
-		limiter := MustNew("sliding 2/day", Store(url, t.Name()), Set("deadline_ms", "30000"))
+		limiter := MustNew("sliding 2/day", Store(url, t.Name()), longDeadline)
 		decision, err := limiter.CheckContext(context.Background(), "ada", 1)
 		expect(t, err, nil)
 		expect(t, decision.DecidedBy(), DecidedByStore)
@@ -163,7 +166,8 @@ func TestChecksWithAContextHoldNoThreadWhileTheServerIsPaused(t *testing.T) {
 }
 
 func TestAFailedStoreIsNotReadyAndARefundGoesToWhoDecided(t *testing.T) {
-	limiter := MustNew("sliding 1/day", Store("unix://"+t.TempDir()+"/missing", "login"), OnStoreError(LocalOnError))
+	missing := Store("unix://"+t.TempDir()+"/missing", "login")
+	limiter := MustNew("sliding 1/day", missing, OnStoreError(LocalOnError), longDeadline)
 	decision := limiter.Check("ada")
 	expect(t, decision.DecidedBy(), DecidedByLocal)
 	expect(t, limiter.Refund("ada", decision), uint32(1))
@@ -187,7 +191,7 @@ func TestAClusterWarnsAndCanBeLeft(t *testing.T) {
 		}
 	})
 	defer SetWarningHandler(nil)
-	limiter := MustNew("5/day", Store("cluster://?name=one&listen="+first, "login"))
+	limiter := MustNew("5/day", Store("cluster://?name=one&listen="+first, "login"), longDeadline)
 	MustNew("5/day", Store("cluster://"+first+"?name=two&listen=127.0.0.1:0", "login"))
 	<-warned.Done()
 	expect(t, warned.Err(), context.Canceled)

@@ -70,6 +70,7 @@ func (l limit) limiter() *ratelimit.Limiter {
 	}
 	if l.Store != "" {
 		options = append(options, ratelimit.Store(l.Store, name), ratelimit.OnStoreError(answers[l.OnStoreError]))
+		options = append(options, ratelimit.Deadline(time.Minute))
 	} else {
 		options = append(options, ratelimit.Clock(func() time.Time { return time.UnixMilli(0) }))
 	}

@@ -14,6 +14,9 @@ from ratelimit.web import RateLimit, RateLimited, by_header, by_ip, decisions
 Respond = Callable[..., Any]
 """Creates a response from a body, a status and perhaps headers."""
 
+DEADLINE_MS = 60_000
+"""After a missed deadline, a store that hangs up would count as busy instead of failed."""
+
 clock = ManualClock()
 limiters: dict[str, Any] = {}
 limits_by_path: dict[str, list[RateLimit]] = {}
@@ -38,7 +41,7 @@ def named_limiter(name: str, given: dict[str, Any]) -> Any:
     """Returns the limiter with this name, and removes its options from those of the limit."""
     options = {option: given.pop(option) for option in ("store", "on_store_error", "lockout_ms") if option in given}
     if name not in limiters and "store" in options:
-        limiters[name] = shared(given["limit"], name=name, **options)
+        limiters[name] = shared(given["limit"], name=name, deadline_ms=DEADLINE_MS, **options)
     elif name not in limiters:
         limiters[name] = Limiter(given["limit"], clock=clock, **options)
     return limiters[name]
@@ -76,6 +79,8 @@ def routes(respond: Respond, decorator: Any = None) -> list[tuple[str, list[Rate
             given["limit"] = by_plan(limiter, given.pop("view")) if "view" in given else limiter
         elif given.pop("plan", None):
             given["limit"] = by_plan(Limiter(given["limit"], lockout_ms=given.pop("lockout_ms", None)))
+        elif "store" in given:
+            given["deadline_ms"] = DEADLINE_MS
         return RateLimit(**{name: words.get(name, {}).get(str(value), value) for name, value in given.items()})
 
     def is_right(_: Any) -> bool:

@@ -85,6 +85,7 @@ public final class Server extends HttpServlet {
         }
         if (limit.has("store")) {
             limiter.store(limit.remove("store").getAsString(), (shared != null ? shared : limit.get("name")).getAsString());
+            limiter.deadline(Duration.ofMinutes(1));
         } else {
             limiter.clock(Clock.fixed(Instant.EPOCH, ZoneOffset.UTC));
         }

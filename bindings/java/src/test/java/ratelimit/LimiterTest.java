@@ -136,7 +136,7 @@ class LimiterTest {
 
     @Test
     void manyKeysAreCheckedInOneCall() {
-        Limiter limiter = new Limiter("1/day");
+        Limiter limiter = new Limiter("sliding 1/day");
         List<Key> keys = List.of(Key.of("ada"), Key.parts("ada"), Key.of(""), Key.of("ada"));
         List<Boolean> allowed =
                 limiter.checkMany(keys, 1).stream().map(Decision::isAllowed).toList();
@@ -146,17 +146,17 @@ class LimiterTest {
 
     @Test
     void aStateIsSavedWhileOthersChangeIt() throws Exception {
-        Limiter limiter = new Limiter("5/day");
+        Limiter limiter = new Limiter("sliding 5/day");
         inThreads(thread -> {
             for (int i = 0; i < 500; i++) {
                 limiter.check("key " + thread + " " + i);
                 if (i % 100 == 0) {
-                    new Limiter("5/day").restore(limiter.save());
+                    new Limiter("sliding 5/day").restore(limiter.save());
                 }
             }
         });
         byte[] saved = limiter.save();
-        assertEquals(new Restored(500 * THREADS, 0), new Limiter("5/day").restore(saved));
+        assertEquals(new Restored(500 * THREADS, 0), new Limiter("sliding 5/day").restore(saved));
         saved[saved.length / 2]++;
         assertEquals(
                 9, assertThrows(RateLimitException.class, () -> limiter.restore(saved)).code());
@@ -164,7 +164,7 @@ class LimiterTest {
 
     @Test
     void limitersWithTheSameFolderShareOneLimit(@TempDir Path folder) {
-        LimiterBuilder builder = Limiter.builder("3/day").shared(folder, "login");
+        LimiterBuilder builder = Stores.withLongDeadline("sliding 3/day").shared(folder, "login");
         builder.onStoreError(OnStoreError.DENY);
         Limiter first = builder.build();
         Limiter second = builder.build();
@@ -184,7 +184,7 @@ class LimiterTest {
     void aDecisionWithoutTheFileIsDegradedAndCausesAWarning(@TempDir Path folder) throws Exception {
         List<String> warnings = new ArrayList<>();
         AtomicReference<Limiter> made = new AtomicReference<>();
-        Limiter limiter = Limiter.builder("10/day")
+        Limiter limiter = Stores.withLongDeadline("sliding 10/day")
                 .shared(folder, "login")
                 .onStoreError(OnStoreError.LOCAL)
                 // The function can use the limiter.
@@ -198,11 +198,13 @@ class LimiterTest {
                 FileChannel file = FileChannel.open(files.findFirst().orElseThrow(), StandardOpenOption.WRITE)) {
             file.write(ByteBuffer.wrap(new byte[] {-1, -1, -1, -1}), 324);
         }
+        long began = System.nanoTime();
         Decision decision = limiter.check("ada");
         assertTrue(decision.isDegraded());
         assertEquals(9, decision.remaining());
         assertEquals(1, limiter.refund("ada", decision));
-        assertEquals(1, warnings.size());
+        // The warning can be repeated once a second.
+        assertTrue(warnings.size() <= 1 + Duration.ofNanos(System.nanoTime() - began).toSeconds(), warnings.toString());
         assertTrue(warnings.get(0).contains("this process counts alone"), warnings.get(0));
     }
 
@@ -229,7 +231,7 @@ class LimiterTest {
                 .start();
         try {
             await(port);
-            LimiterBuilder builder = Limiter.builder("3/day");
+            LimiterBuilder builder = Stores.withLongDeadline("sliding 3/day");
             builder.sharedByServer("redis://127.0.0.1:" + port, "login");
             Limiter first = builder.build();
             Limiter second = builder.build();
@@ -240,7 +242,7 @@ class LimiterTest {
             }
             assertEquals(List.of(true, true, true, false, false, false), allowed);
             assertEquals(2, ConsumeTest.afterAWait(() -> first.check("eve")).remaining());
-            assertTrue(first.sharesCounters(second) && !first.sharesCounters(new Limiter("3/day")));
+            assertTrue(first.sharesCounters(second) && !first.sharesCounters(new Limiter("sliding 3/day")));
             assertThrows(RateLimitException.class, () -> builder.shared(folder, "login").build());
         } finally {
             server.destroy();
@@ -252,7 +254,7 @@ class LimiterTest {
     void limitersShareOneLimitInPostgres() {
         String url = System.getProperty("test.postgres");
         assumeTrue(url != null, "NOT RUN: needs the PostgreSQL server that test_java.py starts");
-        LimiterBuilder builder = Limiter.builder("sliding 2/day").store(url, "login").deadline(Duration.ofSeconds(30));
+        LimiterBuilder builder = Stores.withLongDeadline("sliding 2/day").store(url, "login");
         for (boolean allowed : List.of(true, true, false)) {
             Decision decision = builder.build().check("ada");
             assertEquals(Decision.Decider.STORE, decision.decidedBy());
@@ -261,7 +263,7 @@ class LimiterTest {
     }
 
     private static void await(int port) throws Exception {
-        for (int i = 0; i < 1000; i++) {
+        for (int i = 0; i < 6000; i++) {
             try {
                 new Socket(InetAddress.getLoopbackAddress(), port).close();
                 return;

@@ -31,7 +31,10 @@ class SerializationTest {
     }
 
     private Limiter tokens(String store) {
-        return Limiter.builder("sliding 9000/hour").store(store, "tokens").onStoreError(OnStoreError.LOCAL).build();
+        return Stores.withLongDeadline("sliding 9000/hour")
+                .store(store, "tokens")
+                .onStoreError(OnStoreError.LOCAL)
+                .build();
     }
 
     private void expectToSurvive(Queue queue) throws Exception {

@@ -24,6 +24,10 @@ class StoreTest {
         return Limiter.builder("sliding 1/day");
     }
 
+    private static LimiterBuilder stored() {
+        return Stores.withLongDeadline("sliding 1/day");
+    }
+
     @Test
     void aFullLimiterWarnsOnce() {
         List<String> warnings = new ArrayList<>();
@@ -38,8 +42,8 @@ class StoreTest {
     @Test
     void limitersWithTheSameAddressShareOneLimit(@TempDir Path folder) {
         for (String store : List.of("memory://", folder.toUri().toString(), "cluster://?listen=127.0.0.1:0")) {
-            Limiter first = daily().store(store, "login").refusalMemory(Duration.ZERO).build();
-            Limiter second = daily().option("store", store).option("name", "login").build();
+            Limiter first = stored().store(store, "login").refusalMemory(Duration.ZERO).build();
+            Limiter second = stored().option("store", store).option("name", "login").build();
             first.ready(LONG);
             Decision taken = second.check("ada");
             assertEquals(Decision.Decider.STORE, taken.decidedBy());
@@ -74,7 +78,7 @@ class StoreTest {
     @Test
     void aFailedStoreIsNotReadyAndARefundGoesToWhoDecided(@TempDir Path folder) {
         String store = "unix://" + folder.resolve("missing");
-        Limiter limiter = daily().store(store, "login").onStoreError(OnStoreError.LOCAL).build();
+        Limiter limiter = stored().store(store, "login").onStoreError(OnStoreError.LOCAL).build();
         String message = assertThrows(RateLimitException.class, () -> limiter.ready(Duration.ZERO)).getMessage();
         assertTrue(message.contains("No such file"), message);
         Decision decision = limiter.check("ada");
@@ -93,8 +97,8 @@ class StoreTest {
         long began = System.nanoTime();
         try {
             for (int number = 0; number < 50; number++) {
-                daily().store(store, "logged" + number).deadline(LONG).build().check("ada");
-                daily().store(store, "own" + number).deadline(LONG).onWarning(warnings::add).build().check("ada");
+                stored().store(store, "logged" + number).build().check("ada");
+                stored().store(store, "own" + number).onWarning(warnings::add).build().check("ada");
             }
         } finally {
             logger.setFilter(null);
@@ -119,8 +123,8 @@ class StoreTest {
             return false;
         });
         try {
-            Limiter limiter = daily().store("cluster://?name=one&listen=" + first, "login").build();
-            daily().store("cluster://" + first + "?name=two&listen=127.0.0.1:0", "login").build();
+            Limiter limiter = stored().store("cluster://?name=one&listen=" + first, "login").build();
+            stored().store("cluster://" + first + "?name=two&listen=127.0.0.1:0", "login").build();
             assertTrue(warned.await(1, TimeUnit.MINUTES));
             assertTrue(Limiter.leaveClusters(LONG));
             assertEquals(Decision.Decider.NOBODY, limiter.check("ada").decidedBy());

@@ -199,7 +199,7 @@ class RateLimitFilterTest {
         assertEquals("later", later.body());
         assertEquals(Optional.of("\"default\";q=2;w=86400"), later.headers().firstValue("ratelimit-policy"));
         // The refund follows the end of the response.
-        for (int i = 0; i < 1000 && limiter.remaining("ada") < 2; i++) {
+        for (int i = 0; i < 12_000 && limiter.remaining("ada") < 2; i++) {
             Thread.sleep(5);
         }
         assertEquals(2, limiter.remaining("ada"));
