@@ -1,8 +1,8 @@
 """Python, Node.js and C workers share the places of one concurrency limit, while some are killed: `run.py [STORE...]`.
 
-A worker takes `URL PLACES LEASE_MS`, prints `ready`, and then loops: it acquires a place, prints `running`, reads a
-line and releases. It exits at the end of its input. So this process knows which jobs run without comparing clocks.
-Workers fail closed, because the local fallback may exceed the limit if a busy machine delays the store.
+A worker takes `URL PLACES LEASE_MS DEADLINE_MS`, prints `ready`, and then loops: it acquires a place, prints `running`,
+reads a line and releases. It exits at the end of its input. So this process knows which jobs run without comparing
+clocks. Workers fail closed, because the local fallback may exceed the limit.
 
 In stores with lease IDs, Python and Node.js then renew and release each other's reservations.
 """
@@ -38,12 +38,15 @@ STORES: dict[str, Callable[[ExitStack], str]] = {
     "postgres": lambda stack: stack.enter_context(postgres.running("fsync=off")).url,
 }
 PLACES = 5
-LEASE_MS = 1500
+# A lease is renewed after a third of this time, so it outlasts a stall of over 2 seconds.
+LEASE_MS = 3600
+DEADLINE_MS = 60_000
+DICE = random.Random(os.environ.get("RATELIMIT_SEED", "0"))
 
 
 class Worker:
     def __init__(self, language: str, url: str, stack: ExitStack) -> None:
-        command = [*COMMANDS[language], url, str(PLACES), str(LEASE_MS)]
+        command = [*COMMANDS[language], url, str(PLACES), str(LEASE_MS), str(DEADLINE_MS)]
         process = stack.enter_context(subprocess.Popen(command, cwd=NPM_PROJECT, stdin=PIPE, stdout=PIPE, bufsize=0))
         stack.callback(process.kill)
         assert process.stdin and process.stdout
@@ -59,7 +62,7 @@ class Worker:
         assert line, f"a {self.language} worker has exited"
         self.is_ready = True
         if line == b"running\n":
-            self.has_run, self.job_ends_s = True, time.monotonic() + random.uniform(0.2, 0.5)
+            self.has_run, self.job_ends_s = True, time.monotonic() + DICE.uniform(0.2, 0.5)
 
     def end_job_if_due(self) -> None:
         if self.job_ends_s is not None and time.monotonic() >= self.job_ends_s:
@@ -89,7 +92,7 @@ def fill(workers: list[Worker]) -> None:
 
 def run_long_jobs_then_take_turns(workers: list[Worker]) -> None:
     fill(workers)
-    end_s = time.monotonic() + 1.5 * LEASE_MS / 1000
+    end_s = time.monotonic() + 1.25 * LEASE_MS / 1000
     watch(workers, "jobs outlast their lease", lambda: time.monotonic() > end_s)
     watch(workers, "every worker gets a place", lambda: all(worker.has_run for worker in workers), ends_jobs=True)
 
@@ -97,7 +100,7 @@ def run_long_jobs_then_take_turns(workers: list[Worker]) -> None:
 def hand_over(url: str) -> None:
     # The last one is a lone surrogate, which has no UTF-8.
     ids, key, lease_ms = ["run-1", "", "é\0🙂", "\ud800"], ("team", 7), 3_600_000
-    runs = ratelimit.Concurrency(len(ids), name="runs", store=url, lease_ms=lease_ms, deadline_ms=60_000)
+    runs = ratelimit.Concurrency(len(ids), name="runs", store=url, lease_ms=lease_ms, deadline_ms=DEADLINE_MS)
 
     def in_node(method: str, given: list[str]) -> object:
         command = ["node", f"{HERE}/reservations.mjs", url, str(len(ids)), str(lease_ms), method, json.dumps(given)]
@@ -128,7 +131,7 @@ def share(store: str) -> None:
         for worker in workers:
             worker.input.close()
         assert [worker.process.wait(60) for worker in workers] == [0] * len(workers)
-        jobs = ratelimit.Concurrency(PLACES, name="jobs", store=url, lease_ms=LEASE_MS, deadline_ms=60_000)
+        jobs = ratelimit.Concurrency(PLACES, name="jobs", store=url, lease_ms=LEASE_MS, deadline_ms=DEADLINE_MS)
         # Without a timeout, so a place that was left to expire fails the test.
         for _ in range(PLACES):
             stack.enter_context(jobs.hold("ada"))

@@ -5,12 +5,16 @@
 #include <string.h>
 
 int main(int count, char **words) {
-  if (count != 4) return 2;
+  if (count != 5) return 2;
   const ratelimit_option options[] = {
-      {"store", 5, words[1], strlen(words[1])}, {"name", 4, "jobs", 4}, {"on_store_error", 14, "deny", 4}};
+      {"store", 5, words[1], strlen(words[1])},
+      {"name", 4, "jobs", 4},
+      {"on_store_error", 14, "deny", 4},
+      {"deadline_ms", 11, words[4], strlen(words[4])},
+  };
   const ratelimit_key key = {"ada", 3, RATELIMIT_KEY_PLAIN};
   ratelimit_concurrency *jobs;
-  if (ratelimit_concurrency_open(atoi(words[2]), atoi(words[3]), options, 3, &jobs) != RATELIMIT_OK) return 1;
+  if (ratelimit_concurrency_open(atoi(words[2]), atoi(words[3]), options, 4, &jobs) != RATELIMIT_OK) return 1;
   setvbuf(stdout, NULL, _IOLBF, 0);
   puts("ready");
   for (bool has_more = true; has_more;) {

@@ -4,8 +4,9 @@ import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 
 const { concurrency } = createRequire(resolve("package.json"))("ratelimit-rs/concurrency");
-const [store, places, leaseMs] = process.argv.slice(2);
-const jobs = concurrency(Number(places), { name: "jobs", store, leaseMs: Number(leaseMs), onStoreError: "deny" });
+const [store, places, leaseMs, deadlineMs] = process.argv.slice(2);
+const times = { leaseMs: Number(leaseMs), deadlineMs: Number(deadlineMs) };
+const jobs = concurrency(Number(places), { name: "jobs", store, onStoreError: "deny", ...times });
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 
 async function job() {

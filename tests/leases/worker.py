@@ -4,8 +4,10 @@ import sys
 
 import ratelimit
 
-store, places, lease_ms = sys.argv[1:]
-jobs = ratelimit.Concurrency(int(places), name="jobs", store=store, lease_ms=int(lease_ms), on_store_error="deny")
+store, places, lease_ms, deadline_ms = sys.argv[1:]
+jobs = ratelimit.Concurrency(
+    int(places), name="jobs", store=store, lease_ms=int(lease_ms), deadline_ms=int(deadline_ms), on_store_error="deny"
+)
 print("ready", flush=True)
 while True:
     with jobs.hold("ada", timeout=120):
