@@ -101,5 +101,7 @@ fn seeded_runs_keep_the_limit_and_lose_no_place() {
 
 #[test]
 fn seeded_runs_keep_the_rules_in_the_swap_store() {
-    seeds::run(0..sample(100), |seed| simulate(new_swap_world(seed)));
+    // In these, a process without a fault loses swaps until the deadline of a release.
+    let regressions = [810_034, 810_908, 810_975];
+    seeds::run((0..sample(100)).chain(regressions), |seed| simulate(new_swap_world(seed)));
 }

@@ -22,6 +22,8 @@ pub(super) struct Trace {
     /// When a lease or a call last had a use for its grant.
     pub(super) needed_ms: u64,
     pub(super) is_released: bool,
+    /// When its release last ended at the deadline after a lost swap.
+    pub(super) release_contended_ms: Option<u64>,
     /// The number of a renewal that ended at its deadline after a lost swap. Its late grant does not count.
     contended: Option<usize>,
     /// Its last put if that was granted, and when the process read the grant.
@@ -43,8 +45,16 @@ impl Ids {
         let Some(id) = command.id().filter(|_| command.purpose != Purpose::Reservation) else { return };
         let origin = if command.purpose == Purpose::Attempt { Origin::Attempt } else { Origin::Fallback };
         let is_new = command.number == command.first_number;
-        let new =
-            Trace { id, origin, put_ms: 0, needed_ms: now_ms, is_released: false, contended: None, granted: None };
+        let new = Trace {
+            id,
+            origin,
+            put_ms: 0,
+            needed_ms: now_ms,
+            is_released: false,
+            release_contended_ms: None,
+            contended: None,
+            granted: None,
+        };
         self.traces.resize(self.traces.len().max(command.number + 1), None);
         let trace = self.traces[command.first_number].get_or_insert(new);
         match (event, command.purpose) {
@@ -63,6 +73,7 @@ impl Ids {
                 trace.is_released = true;
             }
             (Event::Read(_, Err(Failure::Contended(_))), Purpose::Renewal) => trace.contended = Some(command.number),
+            (Event::Read(_, Err(Failure::Contended(_))), Purpose::Release) => trace.release_contended_ms = Some(now_ms),
             (Event::Read(..), _) if trace.contended == Some(command.number) => {}
             (Event::Read(_, Ok(Reply::Decision(decision))), _) if decision.is_allowed() => {
                 trace.granted = Some((*command, now_ms));

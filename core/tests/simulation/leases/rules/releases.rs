@@ -9,7 +9,7 @@ use crate::leases::world::{DEADLINE_MS, TICK_MS, World};
 
 /// The longest round trip without a fault.
 const ROUND_TRIP_MS: u64 = 3 * TICK_MS;
-/// How soon after the circuit breaker closes a released place is free.
+/// How soon after the circuit breaker closes, or its release was contended, a place is free.
 const RESEND_MS: u64 = 1_000;
 
 impl World {
@@ -35,8 +35,12 @@ impl World {
             mark_needed(process, &self.store, given_up_ms, now_ms);
             for grant in self.store.held() {
                 let Some(trace) = process.ids.of_grant(grant).copied() else { continue };
-                let is_excused =
-                    trace.put_ms <= given_up_ms || grant.is_by_duplicate || now_ms <= free_by_ms(process, &trace);
+                // Other writers of the key can win every swap against a process that has no fault of its own.
+                let awaits_resend = trace.release_contended_ms.is_some_and(|at_ms| now_ms <= at_ms + RESEND_MS);
+                let is_excused = trace.put_ms <= given_up_ms
+                    || grant.is_by_duplicate
+                    || awaits_resend
+                    || now_ms <= free_by_ms(process, &trace);
                 assert!(is_excused, "a place is not free at {now_ms}: {:?} until {}", trace.origin, trace.needed_ms);
             }
         }
