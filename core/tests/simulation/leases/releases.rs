@@ -36,6 +36,25 @@ fn a_failed_release_is_resent_without_another_call() {
 }
 
 #[test]
+fn after_an_outage_a_new_release_does_not_wait_for_postponed_ones() {
+    // Some of these jobs end between the probe that closes the circuit breaker and the next round of resends.
+    for hold_ms in (550..1_100).step_by(50) {
+        let mut world = World::plain(&[SERVER]);
+        // The rules excuse a put at time 0.
+        world.tick();
+        world.acquire(0, 9, 0, hold_ms);
+        world.run_for(50);
+        world.start_outage(0, Outage::Errors, 400);
+        for _ in 0..5 {
+            world.acquire(0, 9, 0, 0);
+            world.run_for(20);
+        }
+        world.run_for(2_000);
+        assert_eq!(world.used(), 0);
+    }
+}
+
+#[test]
 fn without_a_timer_the_next_attempt_resends_the_release_of_a_cancelled_one() {
     let mut world = World::plain(&[CLIENT]);
     world.acquire(0, 1, 0, 100);

@@ -1,7 +1,7 @@
 //! A release finishes promptly, and in a store with IDs its place becomes free, whatever has happened to it.
 
 use super::ids::{Origin, Trace};
-use crate::leases::faults::RECOVERY_MS;
+use crate::leases::faults::{RECOVERY_MS, Trouble};
 use crate::leases::network::request_number;
 use crate::leases::process::Process;
 use crate::leases::store::Store;
@@ -57,9 +57,25 @@ fn free_by_ms(process: &Process, trace: &Trace) -> u64 {
         // It has no renewer, no timer and no late grant. So only the reply to another attempt is sure to resend it.
         trouble.attempted_ms.unwrap_or(u64::MAX)
     } else {
-        trouble.closed_ms.unwrap_or(trouble.ends_ms + RECOVERY_MS)
+        breaker_closed_ms(trouble)
     };
-    at_once_ms.max(resumed_ms.saturating_add(RESEND_MS))
+    if may_be_postponed(trace, resumed_ms) { at_once_ms.max(resumed_ms.saturating_add(RESEND_MS)) } else { at_once_ms }
+}
+
+fn breaker_closed_ms(trouble: &Trouble) -> u64 {
+    trouble.closed_ms.unwrap_or(trouble.ends_ms + RECOVERY_MS)
+}
+
+/// Returns whether the fault that ended at `resumed_ms` can have left the release of an ID in the queue.
+fn may_be_postponed(trace: &Trace, resumed_ms: u64) -> bool {
+    let last_use_ms = match trace.origin {
+        // An attempt that has timed out looks needed until its call sends the next one.
+        Origin::Attempt if trace.needed_ms >= trace.put_ms + DEADLINE_MS => trace.put_ms,
+        // Only a renewal shows which of the degraded leases is still held.
+        Origin::Fallback => trace.put_ms,
+        Origin::Attempt | Origin::Lease => trace.needed_ms,
+    };
+    last_use_ms <= resumed_ms
 }
 
 /// Records which IDs a lease or a call still needs.
@@ -81,8 +97,11 @@ fn mark_needed(process: &mut Process, store: &Store, given_up_ms: u64, now_ms: u
 
     // A degraded lease does not show its ID, so only their number can be compared.
     let is_unreleased =
-        |trace: &mut Trace| trace.origin == Origin::Fallback && !trace.is_released && trace.put_ms > given_up_ms;
-    let unreleased = store.held().filter(|grant| ids.of_grant(grant).is_some_and(is_unreleased)).count();
+        |trace: &Trace| trace.origin == Origin::Fallback && !trace.is_released && trace.put_ms > given_up_ms;
+    let unreleased = store.held().filter(|grant| ids.of_grant(grant).is_some_and(|it| is_unreleased(it))).count();
+    // Those that were renewed after the fault have their own count, because the release of any other may be postponed.
+    let is_renewed = |trace: &Trace| is_unreleased(trace) && !may_be_postponed(trace, breaker_closed_ms(trouble));
+    let renewed = store.held().filter(|grant| ids.of_grant(grant).is_some_and(|it| is_renewed(it))).count();
     // A grant stays in the line until the first waiter has its reply and is polled.
     let has_line = callers.len() > 1 && now_ms <= network.last_attempt_response_ms.max(trouble.stall_ends_ms);
     for grant in store.held() {
@@ -90,6 +109,7 @@ fn mark_needed(process: &mut Process, store: &Store, given_up_ms: u64, now_ms: u
         let is_needed = match trace.origin {
             Origin::Attempt => has_line && trace.needed_ms + TICK_MS >= now_ms,
             Origin::Lease => false,
+            Origin::Fallback if is_renewed(trace) => renewed <= degraded,
             Origin::Fallback => unreleased <= degraded,
         };
         if is_needed {
