@@ -289,3 +289,28 @@ fn permits_that_return_to_the_fallback_wake_a_waiter() {
         workload.run(|_, calls| assert_all_pass_within(&calls[..2], longest_ms));
     });
 }
+
+#[test]
+fn a_waiter_is_prompt_again_once_the_swap_store_replies_after_a_timeout() {
+    Workload::each(3, |mut workload| {
+        workload.scenario.store = StoreKind::Swap;
+        workload.scenario.latency_ms = 100;
+        workload.scenario.has_steady_latency = true;
+        // The workload itself overloads the store, so the fault strikes no request.
+        workload.scenario.faults.push(Fault::Overload);
+        workload.scenario.rarity = u64::MAX;
+        let limit = workload.open("sliding 1/5s", None);
+        let other = workload.open("1/second", None);
+        // These hold the only slot for longer than the deadline of the check behind them.
+        for key in 0..3 {
+            workload.call(0, Verb::Check, &[(other, key, 1)], None);
+        }
+        workload.call(0, Verb::Check, &[(limit, 1, 1)], None);
+        workload.call(3_000, Verb::Check, &[(limit, 0, 1)], None);
+        workload.call(4_000, Verb::Consume, &[(limit, 0, 1)], None);
+        workload.run(|history, calls| {
+            assert!(history.requests_of(&calls[3]).any(|request| matches!(request.result, Some(Err(_)))));
+            assert_all_pass_within(&calls[5..], 6_000);
+        });
+    });
+}

@@ -2,7 +2,7 @@
 
 use super::Violations;
 use super::denials::is_lifted;
-use crate::history::{CallRecord, Delivery, History, NEVER, Request, Slot};
+use crate::history::{CallRecord, Delivery, History, NEVER, Request, Slot, Stamp};
 use crate::scenario::Verb;
 use ratelimit_core::driver::{CallError, Failure, OnFailure, Operation};
 use ratelimit_core::{DecidedBy, WaitError};
@@ -15,7 +15,7 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
             .for_each(|made| check_timeout(history, made, violations));
         check_errors(history, call, violations);
         let slot = history.slot(call.action.parts[0]);
-        if call.is(&[Verb::Consume]) && is_calm(history, call, slot) {
+        if call.is(&[Verb::Consume]) && is_calm(history, call, slot) && !meets_timeout(history, call, slot) {
             violations.require(
                 is_prompt(history, call, slot),
                 call,
@@ -103,15 +103,25 @@ fn check_errors(history: &History<'_>, call: &CallRecord, violations: &mut Viola
     }
 }
 
-/// Returns whether the history shows every try for a slot: no request has failed, and all its waiters are plain and awake.
+/// Returns whether the history shows every try for a slot: no request has had a fault, and all its waiters are plain and awake.
 fn is_calm(history: &History<'_>, call: &CallRecord, slot: Slot) -> bool {
-    // A request that has no fault of its own can time out in a queue, behind a fault of another call.
-    let has_timed_out = |it: &Request| matches!(it.result, Some(Err(_))) && it.read.ms >= it.sent.ms + 100;
-    let has_fault =
-        |it: &Request| it.process == slot.process && (it.fault.is_some() || has_timed_out(it)) && it.sent < call.ended;
+    let has_fault = |it: &Request| it.process == slot.process && it.fault.is_some() && it.sent < call.ended;
     let is_unusual =
         |other: &CallRecord| other.overlaps(call) && (other.is(&[Verb::ConsumeAll]) || other.paused_ms > 0);
     !history.requests.iter().any(has_fault) && !history.calls_for(slot).any(is_unusual)
+}
+
+/// Returns whether a waiter, or one ahead of it, has waited between a timeout of its limit and the store's next reply.
+///
+/// A request without a fault can time out in the swap store's queue, behind a lost task. That can open the circuit breaker,
+/// and the history does not show the tries that the fallback then answers.
+fn meets_timeout(history: &History<'_>, call: &CallRecord, slot: Slot) -> bool {
+    let waiters = history.calls_for(slot).filter(|other| other.waits() && other.overlaps(call));
+    let since = waiters.map(|waiter| waiter.started).fold(call.started, Stamp::min);
+    let requests = || history.requests.iter().filter(|it| (it.process, it.limit) == (slot.process, slot.limit));
+    let last_reply = requests().filter(|it| it.is_confirmed() && it.read < since).map(|it| it.read).max();
+    let has_timed_out = |it: &&Request| matches!(it.result, Some(Err(_))) && it.read.ms >= it.sent.ms + 100;
+    requests().filter(has_timed_out).any(|it| it.sent < call.ended && last_reply.is_none_or(|reply| reply < it.read))
 }
 
 /// Returns whether at each moment of a wait a try was in flight, or a denial held that this process had not lifted.
