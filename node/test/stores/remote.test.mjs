@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { promisify } from "node:util";
+import { isDeepStrictEqual, promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { Cluster, onWarning, shared as sharedWithDefaults } from "ratelimit-rs";
 import * as wasm from "ratelimit-rs/wasm";
@@ -215,17 +215,21 @@ test("two processes in a cluster share a limit without a server", async (context
   for (const member of processes) member.send("leave");
   const [left] = await Promise.all([replies(), ...exits]);
   assert.deepEqual(left.map((each) => typeof each), ["boolean", "boolean"]);
-  assert.equal(counts[0] + counts[1], 10, `${counts}`);
+  assert.deepEqual(counts, [5, 5]);
 });
 
 test("the status of a cluster names the leader and the connected and missing members", async () => {
-  const [leader, follower, absent] = [await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
-  const first = Cluster.join([leader, absent], { listen: leader });
+  const [one, other, absent] = [await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
+  const first = Cluster.join([one, absent], { listen: one });
   await shared("5/day", { name: "status", store: first }).ready(60000);
-  const second = Cluster.join([leader], { listen: follower });
+  const second = Cluster.join([one], { listen: other });
   await shared("5/day", { name: "status", store: second }).ready(60000);
-  assert.deepEqual(first.status(), { leader, isLeader: true, connected: [follower], missing: [absent] });
-  assert.deepEqual(second.status(), { leader, isLeader: false, connected: [leader], missing: [] });
+  // A pause can change the leader.
+  const ledBy = (leader) => [
+    { leader, isLeader: leader === one, connected: [other], missing: [absent] },
+    { leader, isLeader: leader === other, connected: [one], missing: [] },
+  ];
+  await until(() => [first.status(), second.status()], (both) => [one, other].some((leader) => isDeepStrictEqual(both, ledBy(leader))));
   await Promise.all([first.leave(), second.leave()]);
   assert.deepEqual(first.status(), { isLeader: false, connected: [], missing: [] });
 });
