@@ -125,7 +125,7 @@ impl World {
         let now_ms = self.clock.now_ms();
         self.store.now_ms = self.random.pick(&[self.store.now_ms + by_ms, self.store.now_ms - by_ms]);
         trace(now_ms, index, || format!("the store's clock jumps to {}", self.store.now_ms));
-        self.tombstones_lost_ms = now_ms;
+        self.tombstones_lost_ms = Some(now_ms);
         for process in &mut self.processes {
             process.trouble.doubt(now_ms, now_ms, now_ms + by_ms);
         }
@@ -138,7 +138,7 @@ impl World {
         let now_ms = self.clock.now_ms();
         trace(now_ms, index, || "the store loses its data".into());
         self.store.wipe();
-        self.tombstones_lost_ms = now_ms;
+        self.tombstones_lost_ms = Some(now_ms);
         for process in &mut self.processes {
             process.trouble.doubt(now_ms, now_ms, now_ms);
         }

@@ -40,8 +40,6 @@ fn after_an_outage_a_new_release_does_not_wait_for_postponed_ones() {
     // Some of these jobs end between the probe that closes the circuit breaker and the next round of resends.
     for hold_ms in (550..1_100).step_by(50) {
         let mut world = World::plain(&[SERVER]);
-        // The rules excuse a put at time 0.
-        world.tick();
         world.acquire(0, 9, 0, hold_ms);
         world.run_for(50);
         world.start_outage(0, Outage::Errors, 400);

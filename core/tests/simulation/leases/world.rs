@@ -60,7 +60,7 @@ pub(super) struct World {
     /// Until then the store may count grants without an ID that a fault has orphaned.
     pub(super) orphans_until_ms: u64,
     /// When the store last lost its data, or its clock jumped.
-    pub(super) tombstones_lost_ms: u64,
+    pub(super) tombstones_lost_ms: Option<u64>,
     /// Set by a test that drives calls itself, whose grants the rules cannot explain.
     pub(super) has_unknown_calls: bool,
 }
@@ -82,7 +82,7 @@ impl World {
             processes,
             reservations: Reservations::default(),
             orphans_until_ms: 0,
-            tombstones_lost_ms: 0,
+            tombstones_lost_ms: None,
             has_unknown_calls: false,
         }
     }

@@ -29,7 +29,7 @@ impl World {
     pub(super) fn check_released_places(&mut self) {
         let now_ms = self.clock.now_ms();
         // A worker gives a release up after `lease_ms`, and a lost tombstone stops no put.
-        let worker_ms = if self.setup.renews_alone { now_ms.saturating_sub(self.setup.lease_ms) } else { 0 };
+        let worker_ms = if self.setup.renews_alone { now_ms.checked_sub(self.setup.lease_ms) } else { None };
         let given_up_ms = worker_ms.max(self.tombstones_lost_ms);
         for process in self.processes.iter_mut().filter(|process| process.has_ids() && !self.has_unknown_calls) {
             mark_needed(process, &self.store, given_up_ms, now_ms);
@@ -37,7 +37,7 @@ impl World {
                 let Some(trace) = process.ids.of_grant(grant).copied() else { continue };
                 // Other writers of the key can win every swap against a process that has no fault of its own.
                 let awaits_resend = trace.release_contended_ms.is_some_and(|at_ms| now_ms <= at_ms + RESEND_MS);
-                let is_excused = trace.put_ms <= given_up_ms
+                let is_excused = Some(trace.put_ms) <= given_up_ms
                     || grant.is_by_duplicate
                     || awaits_resend
                     || now_ms <= free_by_ms(process, &trace);
@@ -79,7 +79,7 @@ fn may_be_postponed(trace: &Trace, resumed_ms: u64) -> bool {
 }
 
 /// Records which IDs a lease or a call still needs.
-fn mark_needed(process: &mut Process, store: &Store, given_up_ms: u64, now_ms: u64) {
+fn mark_needed(process: &mut Process, store: &Store, given_up_ms: Option<u64>, now_ms: u64) {
     let Process { ids, holders, callers, network, trouble, .. } = process;
     let mut degraded = 0;
     for (lease, _) in holders {
@@ -97,7 +97,7 @@ fn mark_needed(process: &mut Process, store: &Store, given_up_ms: u64, now_ms: u
 
     // A degraded lease does not show its ID, so only their number can be compared.
     let is_unreleased =
-        |trace: &Trace| trace.origin == Origin::Fallback && !trace.is_released && trace.put_ms > given_up_ms;
+        |trace: &Trace| trace.origin == Origin::Fallback && !trace.is_released && Some(trace.put_ms) > given_up_ms;
     let unreleased = store.held().filter(|grant| ids.of_grant(grant).is_some_and(|it| is_unreleased(it))).count();
     // Those that were renewed after the fault have their own count, because the release of any other may be postponed.
     let is_renewed = |trace: &Trace| is_unreleased(trace) && !may_be_postponed(trace, breaker_closed_ms(trouble));
