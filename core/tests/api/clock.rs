@@ -55,7 +55,8 @@ fn no_window_gets_more_than_its_limit() {
     let (limiter, limit) = (limiter("50/100ms"), 50);
     let mut allowed = std::collections::BTreeMap::<u64, u64>::new();
     let start = Instant::now();
-    while start.elapsed() < Duration::from_millis(600) {
+    while allowed.len() < 7 {
+        assert!(start.elapsed() < Duration::from_secs(60), "{allowed:?}");
         let before = limiter.clock().now_ms() / 100;
         let decision = limiter.check("ada");
         if decision.is_allowed() && limiter.clock().now_ms() / 100 == before {
@@ -63,5 +64,4 @@ fn no_window_gets_more_than_its_limit() {
         }
     }
     assert!(allowed.values().all(|&count| count <= limit), "{allowed:?}");
-    assert!(allowed.len() > 3, "{allowed:?}");
 }

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Limiter, ManualClock, RateLimited, pacedFetch, shared } from "ratelimit-rs";
 import { frameworks } from "./servers.mjs";
+import { deadlineMs } from "./time.mjs";
 
 const NAMES = {
   express: "Express 5", express4: "Express 4", fastify: "Fastify", hono: "Hono", koa: "Koa", fetch: "fetch",
@@ -76,7 +77,7 @@ const limiters = new Map();
 /** Makes the limit the limiter with this name, or a function that returns a view of it. */
 function onLimiter({ limiter: name, limit, view, store, on_store_error: onStoreError, lockout_ms: lockoutMs, ...members }) {
   if (!limiters.has(name)) {
-    limiters.set(name, store ? shared(limit, { name, store, onStoreError, lockoutMs }) : new Limiter(limit, { clock, lockoutMs }));
+    limiters.set(name, store ? shared(limit, { name, store, deadlineMs, onStoreError, lockoutMs }) : new Limiter(limit, { clock, lockoutMs }));
   }
   const limiter = limiters.get(name);
   return { limit: view === undefined ? limiter : () => limiter.withLimits(view), ...members };
@@ -88,6 +89,7 @@ function limitOf({ plan, ...given }) {
   const options = Object.entries(members).map(([name, value]) => [camelCased(name), WORDS[name]?.[value] ?? value]);
   // Hono passes `next` only to `handler`.
   if (entry === "hono" && members.on_denied === "next") options.push(["onDenied", undefined], ["handler", (_, next) => next()]);
+  if (members.store) options.push(["deadlineMs", deadlineMs]);
   return [limit, Object.fromEntries(options)];
 }
 

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a failure here fails the test")]
 
 use crate::{free_port, until};
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -78,7 +78,7 @@ impl Server {
         let process = process.unwrap_or_else(|error| panic!("{program} cannot be started: {error}"));
         let (server, start) = (Server { process, port, _folder: folder }, Instant::now());
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
-            assert!(start.elapsed() < Duration::from_secs(20), "{program} does not start at port {port}");
+            assert!(start.elapsed() < Duration::from_secs(60), "{program} does not start at port {port}");
             sleep(Duration::from_millis(5));
         }
         server
@@ -122,14 +122,13 @@ impl Server {
 
     fn try_run(&self, command: &str) -> std::io::Result<String> {
         let mut socket = TcpStream::connect(("127.0.0.1", self.port))?;
-        socket.set_read_timeout(Some(Duration::from_secs(20)))?;
+        socket.set_read_timeout(Some(Duration::from_secs(60)))?;
         write!(socket, "{command}\r\nPING {END}\r\n")?;
+        let mut lines = BufReader::new(socket);
         let mut answer = Vec::new();
         while !answer.ends_with(format!("{END}\r\n").as_bytes()) {
-            let mut part = [0; 65536];
-            match socket.read(&mut part)? {
-                0 => return Err(io::Error::other("the server closed the connection")),
-                length => answer.extend(&part[..length]),
+            if lines.read_until(b'\n', &mut answer)? == 0 {
+                return Err(io::Error::other("the server closed the connection"));
             }
         }
         let answer = String::from_utf8_lossy(&answer).into_owned();

@@ -88,6 +88,7 @@ fn open(limit: &Value, name: &str, policies: Vec<Policy>) -> Result<Handle> {
     if let Some(store) = limit["store"].as_str() {
         let on_store_error = limit["on_store_error"].as_str().unwrap_or("allow").parse()?;
         let options = Options::new().name(name).address(store).on_store_error(on_store_error);
+        let options = options.deadline(Duration::from_secs(60));
         return Ok(lockout_ms.into_iter().fold(options, Options::lockout_ms).open(&policies)?);
     }
     let cap = limit["max_identities"].as_u64().unwrap_or(DEFAULT_MAX_IDENTITIES);

@@ -76,9 +76,10 @@ fn a_thread_that_waits_holds_no_other_key_and_ends_when_the_limiter_is_closed() 
 #[tokio::test]
 async fn a_task_waits_with_the_timer_of_tokio_and_takes_nothing_if_it_is_dropped() {
     let limiter: Limiter = "bucket 1 + 20/second".parse().expect("a policy");
-    assert!(limiter.allow("ada"));
+    assert!(limiter.block("ada", 3_600_000).expect("in range").blocked);
     let dropped = tokio::time::timeout(Duration::ZERO, limiter.consume("ada", 1, None)).await;
     assert!(dropped.is_err());
+    assert!(limiter.reset("ada") && limiter.allow("ada"));
     let (one, other) = tokio::join!(limiter.consume("ada", 1, None), limiter.consume("ada", 1, None));
     assert!(is_granted(one) && is_granted(other));
     assert_eq!(limiter.stats().allowed, 3);

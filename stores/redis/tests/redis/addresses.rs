@@ -32,9 +32,9 @@ async fn databases_passwords_and_unix_sockets_work() {
 async fn the_documented_rights_are_enough() {
     let server = Server::start("redis-server", &[]);
     server.add_documented_user();
-    let counts = open(&format!("redis://limits:password@127.0.0.1:{}/2", server.port), "rights", "sliding 50/s");
+    let counts = open(&format!("redis://limits:password@127.0.0.1:{}/2", server.port), "rights", "sliding 50/minute");
     // The log grows beyond a chunk, which the last call deletes.
-    for now_ms in (1..40).chain([5000]) {
+    for now_ms in (1..40).chain([300_000]) {
         let _ = counts.decide("ada".as_key(), Some(now_ms), 1, true).await.unwrap();
     }
     assert_eq!((take(&counts, "eve").await, counts.reset("eve".as_key()).await), (Ok(49), Ok(true)));

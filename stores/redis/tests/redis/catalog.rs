@@ -1,16 +1,16 @@
 //! The catalog of a name's policy strings. `stores/shared/tests/shared/catalog.rs` has the rules that all stores share.
 
+use crate::deadlines::options;
 use crate::{policies, until};
 use futures_util::future::join_all;
 use ratelimit_core::driver::stack_text;
 use ratelimit_redis::{Redis, catalog};
 use ratelimit_shared::catalog::{Catalog, header, updated};
-use ratelimit_shared::{Shared, SharedOptions, hex, identity, wall_clock_ms};
+use ratelimit_shared::{Shared, hex, identity, wall_clock_ms};
 use ratelimit_testkit::redis::Server;
 use redis::{Client, cmd};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
-use std::time::Duration;
 
 const DAY_MS: u64 = 86_400_000;
 const OLD: &str = "fixed 100/minute; fixed 10000/month";
@@ -22,7 +22,7 @@ const FIXTURE: &str = include_str!("version-1-catalog.txt");
 /// Returns a limiter and its warnings, which must come on this thread.
 fn open(url: &str, name: &str, limit: &str) -> (Shared, Receiver<String>) {
     let ((sender, warnings), caller) = (channel(), thread::current().id());
-    let options = SharedOptions::new().on_warning(move |text| {
+    let options = options().on_warning(move |text| {
         assert_eq!(thread::current().id(), caller);
         let _ = sender.send(text.to_owned());
     });
@@ -106,8 +106,8 @@ fn calls_of(server: &Server, command: &str) -> u64 {
 
 /// Lets 20 limiters reconnect to these primaries: first with all data, then after each way of losing some.
 async fn is_written_again_only_after_a_loss(url: &str, primaries: &[Server]) {
-    let (redis, options) = (Redis::new(url).unwrap(), SharedOptions::new().deadline(Duration::from_secs(60)));
-    let open = |number| options.clone().open(&policies(OLD), &format!("tenant{number}"), &redis).unwrap();
+    let redis = Redis::new(url).unwrap();
+    let open = |number| options().open(&policies(OLD), &format!("tenant{number}"), &redis).unwrap();
     let limiters = Vec::from_iter((0..20).map(open));
     let total = |count: fn(&Server) -> u64| primaries.iter().map(count).sum::<u64>();
     let keys = || total(|server| server.run("DBSIZE")[1..].parse().unwrap());

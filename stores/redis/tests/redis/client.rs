@@ -1,6 +1,6 @@
 //! A client as users have one: it carries only text, and follows a cluster's redirections.
 
-use crate::policies;
+use crate::{LONG_DEADLINE_MS, policies};
 use ratelimit_core::driver::{Backend, Executor, Failure, Operation, Query, Reply, Sent, Task, Times};
 use ratelimit_core::{Decision, KeyRef};
 use ratelimit_redis_script::{Client, through};
@@ -121,7 +121,7 @@ pub(crate) async fn usage(backend: &dyn Backend, key: KeyRef<'_>, policy: u8, at
 }
 
 fn times(at_ms: Option<u64>) -> Times {
-    Times { at_ms, deadline_ms: 1000, send_until_ms: u64::MAX }
+    Times { at_ms, deadline_ms: LONG_DEADLINE_MS, send_until_ms: u64::MAX }
 }
 
 async fn reply(sent: Sent) -> Result<Reply, Failure> {

@@ -1,10 +1,10 @@
 //! Clusters whose servers fail and whose slots move while limiters use them.
 
+use crate::deadlines::long_and_default;
 use crate::tls::Certificates;
-use crate::{limiter, open, policies, take, until};
+use crate::{limiter, open, take, until};
 use ratelimit_core::{AsKey, DecidedBy};
-use ratelimit_redis::Redis;
-use ratelimit_shared::{Counts, Store, StoreError};
+use ratelimit_shared::{Counts, StoreError};
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::{Server, valkey};
 use std::sync::Arc;
@@ -137,13 +137,13 @@ async fn nodes_that_lack_the_preferred_host_name_are_reached_by_ip() {
 async fn a_hung_valkey_primary_concerns_only_its_keys_until_it_is_replaced() {
     let nodes = start_cluster(&valkey(), 4).await;
     // The only node that the address names is the one that hangs.
-    let limiter = limiter(&url(&nodes[0]), "100000/360d");
+    let [limiter, times_out] = long_and_default(&url(&nodes[0]), "100000/360d");
     assert!(!limiter.check(FIRST).await.degraded);
     nodes[0].signal("STOP");
-    assert!(limiter.check_many(&[FIRST; 6], 1).await.unwrap().iter().all(|decision| decision.degraded));
+    assert!(times_out.check_many(&[FIRST; 6], 1).await.unwrap().iter().all(|decision| decision.degraded));
     assert!(!limiter.check(THIRD).await.degraded);
     nodes[3].run("CLUSTER FAILOVER TAKEOVER");
-    until("the replica decides", async || !limiter.check(FIRST).await.degraded).await;
+    until("the replica decides", async || !times_out.check(FIRST).await.degraded).await;
 }
 
 #[tokio::test]
@@ -175,9 +175,8 @@ async fn call_all(counts: Arc<dyn Counts>, allowed: Arc<Vec<AtomicU32>>, is_over
 async fn a_cluster_keeps_its_limits_during_a_failover() {
     let mut nodes = start_cluster("redis-server", 4).await;
     let url = format!("redis+cluster://127.0.0.1:{},127.0.0.1:{}", nodes[1].port, nodes[2].port);
-    let redis = Redis::new(&url).unwrap();
     let limit = format!("{LIMIT}/360d");
-    let counts = redis.open("cluster", &policies(&limit)).unwrap();
+    let counts = open(&url, "cluster", &limit);
     let allowed: Arc<Vec<_>> = Arc::new((0..KEYS).map(|_| AtomicU32::new(0)).collect());
     let is_over = Arc::new(AtomicU32::new(0));
     let callers: Vec<_> =
@@ -198,7 +197,7 @@ async fn a_cluster_keeps_its_limits_during_a_failover() {
     };
     for index in 0..KEYS {
         while !(is_denied(counts.clone(), index).await && is_denied(other.clone(), index).await) {
-            assert!(start.elapsed() < Duration::from_secs(30), "client {index} is never denied");
+            assert!(start.elapsed() < Duration::from_secs(60), "client {index} is never denied");
             sleep(Duration::from_millis(20)).await;
         }
     }

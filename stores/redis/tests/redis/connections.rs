@@ -1,5 +1,6 @@
 //! When connections are made and ended, and what the limiter learns about them.
 
+use crate::deadlines::{LONG_DEADLINE_MS, open_with_default_deadline};
 use crate::network::Network;
 use crate::{open, take, until};
 use futures_util::future::join_all;
@@ -66,7 +67,7 @@ async fn a_wrong_password_starts_the_skipping_and_an_answered_error_does_not() {
 #[ignore = "needs redis"]
 async fn an_answer_arrives_after_its_connection_was_replaced() {
     let server = Server::start("redis-server", &[]);
-    let counts = open(&server.url(), "late", "100/360d");
+    let counts = open_with_default_deadline(&server.url(), "late", "100/360d");
     take(&counts, "ada").await.unwrap();
     server.signal("STOP");
     let late = take(&counts, "ada");
@@ -78,12 +79,29 @@ async fn an_answer_arrives_after_its_connection_was_replaced() {
 
 #[tokio::test]
 #[ignore = "needs redis"]
+async fn a_probe_does_not_go_to_the_connection_that_has_timed_out() {
+    let server = Server::start("redis-server", &[]);
+    let network = Network::start(&server).await;
+    let counts = open(&network.url(), "probe", "100/360d");
+    take(&counts, "ada").await.unwrap();
+    network.silence().await;
+    let _lost = take(&counts, "ada");
+    until("the call is written", async || network.lost_scripts() == 1).await;
+    // A call is written a moment after it starts, so it times out before its connection counts as stalled.
+    counts.health(None).unwrap().missed(now_ms(), LONG_DEADLINE_MS);
+    let times = Times { at_ms: None, deadline_ms: LONG_DEADLINE_MS, send_until_ms: now_ms() + 200 };
+    let probe = counts.apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: false }, times);
+    assert_eq!((probe.await, network.lost_scripts()), (Err(StoreError::not_sent()), 1));
+}
+
+#[tokio::test]
+#[ignore = "needs redis"]
 async fn connecting_goes_on_without_its_caller() {
     let server = Server::start("redis-server", &[]);
     let network = Network::start(&server).await;
     let counts = open(&(network.url() + "/1"), "slow", "100/360d");
     server.signal("STOP");
-    let times = Times { at_ms: None, deadline_ms: 1000, send_until_ms: now_ms() + 200 };
+    let times = Times { at_ms: None, deadline_ms: LONG_DEADLINE_MS, send_until_ms: now_ms() + 200 };
     let answer = counts.apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: true }, times);
     assert_eq!(answer.await, Err(StoreError::not_sent()));
     server.signal("CONT");
@@ -100,7 +118,7 @@ async fn a_hung_login_does_not_hold_up_the_next() {
     let (old, new) = (Server::start("redis-server", &[]), Server::start("redis-server", &[]));
     let network = Network::start(&old).await;
     old.signal("STOP");
-    let answer = take(&open(&(network.url() + "/1"), "hung", "100/360d"), "ada");
+    let answer = take(&open_with_default_deadline(&(network.url() + "/1"), "hung", "100/360d"), "ada");
     until("it connects", async || network.connections() > 0).await;
     network.lead_to(&new);
     assert_eq!(answer.await, Ok(99));

@@ -1,9 +1,8 @@
 //! What other programs do to the server, and servers that restart.
 
-use crate::{open, policies};
+use crate::open;
 use ratelimit_core::{AsKey, Decision};
-use ratelimit_redis::Redis;
-use ratelimit_shared::{Counts, Store};
+use ratelimit_shared::Counts;
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::Server;
 use std::sync::Arc;
@@ -79,9 +78,8 @@ async fn a_deleted_or_foreign_value_counts_as_a_new_key() {
 #[ignore = "needs redis"]
 async fn every_key_expires_and_reset_and_clear_delete_them() {
     let server = Server::start("redis-server", &[]);
-    let redis = Redis::new(&server.url()).unwrap();
-    let limit = policies("300/360d; bucket 300 + 1/s; sliding 300/s");
-    let (login, other) = (redis.open("login", &limit).unwrap(), redis.open("other", &limit).unwrap());
+    let limit = "300/360d; bucket 300 + 1/s; sliding 300/s";
+    let (login, other) = (open(&server.url(), "login", limit), open(&server.url(), "other", limit));
     let unused = |counts: &Arc<dyn Counts>| counts.reset("nobody".as_key());
     for index in 0..2500 {
         let _ = take(&login, &format!("{{{index}}}*")).await;
@@ -97,8 +95,8 @@ async fn every_key_expires_and_reset_and_clear_delete_them() {
     // Each policy ends at another time. The key stays for the longest one.
     let key = keys(&server).into_iter().find(|key| key.starts_with("rl1:login:") && key.ends_with("{{7}*}")).unwrap();
     let window_ms = 360 * 86_400_000;
-    let now_ms = u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
     let ttl: u64 = server.run(&format!("PTTL {key}")).trim_start_matches(':').parse().expect("the key expires");
+    let now_ms = u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
     assert!(ttl + now_ms % window_ms >= window_ms, "{key} expires in {ttl} ms");
     assert!(login.reset("{7}*".as_key()).await.unwrap() && !login.reset("{7}*".as_key()).await.unwrap());
     assert!(!unused(&login).await.unwrap());

@@ -10,6 +10,7 @@ mod client;
 mod cluster;
 mod commands;
 mod connections;
+mod deadlines;
 mod exhaustion;
 mod faults;
 mod format;
@@ -24,10 +25,10 @@ mod shared;
 mod through;
 mod tls;
 
+use deadlines::{LONG_DEADLINE_MS, limiter, open};
 use ratelimit_core::driver::{Operation, Query, Sent, Times};
 use ratelimit_core::{AsKey, Decision, Policy};
-use ratelimit_redis::Redis;
-use ratelimit_shared::{Counts, Shared, Store};
+use ratelimit_shared::Counts;
 use ratelimit_testkit::until;
 use std::sync::Arc;
 
@@ -41,19 +42,11 @@ fn take(counts: &Arc<dyn Counts>, key: &str) -> impl Future<Output = Result<u32,
     async { answer.await.map(|decision| decision.remaining).map_err(|error| error.to_string()) }
 }
 
-fn limiter(url: &str, limit: &str) -> Shared {
-    Shared::new(&policies(limit), "test", &Redis::new(url).unwrap()).unwrap()
-}
-
-fn open(url: &str, name: &str, limit: &str) -> Arc<dyn Counts> {
-    Redis::new(url).unwrap().open(name, &policies(limit)).unwrap()
-}
-
 /// Queues a check of the key "ada" under other limits.
 fn check_view(counts: &Arc<dyn Counts>, limit: &str, at_ms: Option<u64>) -> impl Future<Output = Decision> + use<> {
     let backend = counts.as_apply().unwrap().backend(&Default::default()).unwrap().unwrap();
     let check = Query::Apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: true });
-    let times = Times { at_ms, deadline_ms: 1_000, send_until_ms: u64::MAX };
+    let times = Times { at_ms, deadline_ms: LONG_DEADLINE_MS, send_until_ms: u64::MAX };
     let Sent::Later(reply) = backend.with_policies(&policies(limit)).unwrap().send(check, times) else {
         panic!("the check was not sent")
     };

@@ -82,8 +82,9 @@ impl Network {
     }
 
     /// Drops whatever the open connections carry from now on, as a firewall does that has forgotten them.
-    pub(crate) fn silence(&self) {
+    pub(crate) async fn silence(&self) {
         self.silenced.notify_waiters();
+        tokio::task::yield_now().await;
     }
 
     /// Returns how many scripts were sent on silenced connections.

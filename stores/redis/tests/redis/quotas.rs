@@ -1,6 +1,6 @@
 //! What views, charges and blocks need of a server, beyond right decisions.
 
-use crate::{check_view, open, policies, take, until};
+use crate::{LONG_DEADLINE_MS, check_view, open, policies, take, until};
 use futures_util::future::join_all;
 use ratelimit_core::driver::{Operation, Supervisor, Transport};
 use ratelimit_core::{AsKey, Policy};
@@ -11,7 +11,7 @@ use ratelimit_testkit::redis::Server;
 use std::sync::Arc;
 use tokio::time::sleep;
 
-const TIMES: Times = Times { at_ms: None, deadline_ms: 1000, send_until_ms: u64::MAX };
+const TIMES: Times = Times { at_ms: None, deadline_ms: LONG_DEADLINE_MS, send_until_ms: u64::MAX };
 const DAY_MS: u64 = 86_400_000;
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! A primary, its replica and the Sentinels that choose between them.
 
-use crate::{limiter, open, take, until};
+use crate::deadlines::long_and_default;
+use crate::{open, take, until};
 use ratelimit_core::AsKey;
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::{Server, valkey};
@@ -26,6 +27,7 @@ async fn a_planned_failover_is_followed_while_the_old_primary_still_answers() {
     let counts = open(&format!("redis+sentinel://limits:password@127.0.0.1:{}/main/2", sentinel.port), "n", "100/360d");
     assert_eq!(take(&counts, "ada").await, Ok(99));
     new.wait_for("INFO keyspace", "db2:keys=1").await;
+    sentinel.run("SENTINEL SET main failover-timeout 60000");
     sentinel.wait_for("SENTINEL FAILOVER main", "+OK").await;
     // The promotion ends all connections of the replica, also those of this test.
     sentinel.wait_for("SENTINEL GET-MASTER-ADDR-BY-NAME main", &new.port.to_string()).await;
@@ -47,12 +49,12 @@ async fn a_hung_valkey_primary_is_left_although_two_sentinels_are_gone() {
     let hung = Server::start("redis-server", &[]);
     hung.signal("STOP");
     let nodes = [free_port(), hung.port, sentinel.port].map(|port| format!("127.0.0.1:{port}")).join(",");
-    let limiter = limiter(&format!("redis+sentinel://{nodes}/main"), "100/360d");
+    let [limiter, times_out] = long_and_default(&format!("redis+sentinel://{nodes}/main"), "100/360d");
     assert!(!limiter.check("ada").await.degraded);
     new.wait_for("DBSIZE", ":2").await;
     old.signal("STOP");
     sentinel.run("SENTINEL SET main down-after-milliseconds 1500");
-    until("the replica decides", async || !limiter.check("eve").await.degraded).await;
+    until("the replica decides", async || !times_out.check("eve").await.degraded).await;
     drop(sentinel);
     assert_eq!(limiter.check("ada").await.remaining, 98, "it has the count, and needs no Sentinel");
 }

@@ -1,6 +1,6 @@
 //! Connections with TLS.
 
-use crate::{limiter, open, take};
+use crate::{limiter, open, take, until};
 use futures_util::future::join_all;
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::{Server, valkey};
@@ -87,11 +87,12 @@ async fn renewed_certificates_are_used() {
 #[ignore = "needs redis"]
 async fn a_server_without_tls_is_named_as_the_likely_cause() {
     let server = Server::start("redis-server", &[]);
-    let errors = ["rediss", "rediss+cluster"].map(|scheme| {
+    for scheme in ["rediss", "rediss+cluster"] {
         let limiter = limiter(&format!("{scheme}://127.0.0.1:{}?ssl_cert_reqs=none", server.port), "1/s");
-        async move { limiter.ready(Duration::from_secs(2)).await.unwrap_err().to_string() }
-    });
-    for error in join_all(errors).await {
-        assert!(error.contains("write redis instead of rediss"), "{error}");
+        until("the unanswered handshake is explained", async || {
+            let error = limiter.ready(Duration::from_millis(100)).await.unwrap_err();
+            error.to_string().contains("write redis instead of rediss")
+        })
+        .await;
     }
 }

@@ -120,9 +120,8 @@ fn live_leases_decide_during_an_outage(kind: Kind) {
     let jobs = open(&options, 1);
     let [allows, denies] =
         [OnStoreError::Allow, OnStoreError::Deny].map(|rule| open(&options.clone().on_store_error(rule), 1));
-    let patient = open(&options.clone().deadline(MINUTE), 1);
-    let held = patient.try_acquire("ada").wait().unwrap();
-    assert_eq!(denial(&patient).decided_by, DecidedBy::Store);
+    let held = jobs.try_acquire("ada").wait().unwrap();
+    assert_eq!(denial(&jobs).decided_by, DecidedBy::Store);
     store.server = None;
     assert_eq!((denial(&jobs).decided_by, jobs.in_flight("ada").wait()), (DecidedBy::Local, 1));
     until(|| allows.try_acquire("ada").wait().is_ok());

@@ -18,7 +18,8 @@ use std::thread;
 pub(crate) struct Tested(pub(crate) Handle, pub(crate) ManualClock, Mutex<HashSet<Key>>);
 
 pub(crate) fn decided(made: core::Decision) -> Decision {
-    assert!(!made.degraded, "the store did not answer");
+    // Not `degraded`, which a cluster also sets while one of its processes is stalled.
+    assert_eq!(made.decided_by, core::DecidedBy::Store);
     plain(made)
 }
 

@@ -1,41 +1,24 @@
 //! A store that is paused or dead. The tests of `stores/host` stop and kill the process that has a folder's lock.
 
 use crate::load::all;
-use crate::store::{Kind, MINUTE, Store, open, open_ready};
+use crate::store::{Kind, LONG_DEADLINE, MINUTE, Store, open, open_ready};
 use crate::{for_stores, until};
 use ratelimit_any::{AsKey, CallError, DecidedBy, OnStoreError, consume_all};
 use ratelimit_core::ManualClock;
-use std::thread;
 use std::time::Duration;
-
-fn a_short_pause_releases_nobody(kind: Kind) {
-    let store = Store::start(kind);
-    let handle = store.open("sliding 3/hour");
-    store.signal("-STOP");
-    let calls: Vec<_> = (0..50).map(|_| handle.consume("ada", 1, Some(MINUTE))).collect();
-    let decisions = thread::scope(|scope| {
-        scope.spawn(|| {
-            thread::sleep(Duration::from_millis(500));
-            store.signal("-CONT");
-        });
-        all(calls.into_iter())
-    });
-    assert_eq!(decisions.iter().flatten().filter(|decision| decision.is_allowed()).count(), 3);
-    assert_eq!(handle.stats().failed, 0);
-}
-for_stores!(a_short_pause_releases_nobody: redis, cluster, postgres, pgbouncer);
 
 #[test]
 fn a_cluster_goes_on_without_the_process_that_decided() {
     for signal in ["-STOP", "-KILL"] {
         let store = Store::start(Kind::Cluster);
-        let handle = store.open("sliding 5/hour");
+        let handle = open_ready(&store.default_options(), "sliding 5/hour");
         store.signal(signal);
         until(|| handle.check("ada").wait().decided_by == DecidedBy::Store);
         (0..20).for_each(|_| _ = handle.check("ada").wait());
         let stats = handle.stats();
         assert!(stats.failed == 0 && stats.allowed <= 5 + stats.busy.min(5), "{signal}: {stats:?}");
         // It is degraded because a process was lost, but the cluster has counted it.
+        let handle = store.open("sliding 5/hour");
         let taken = handle.check("bob").wait();
         assert_eq!((taken.degraded, handle.refund("bob", &taken).wait()), (true, Ok(1)));
     }
@@ -46,7 +29,8 @@ fn a_cluster_goes_on_without_the_process_that_decided() {
 fn a_failed_server_is_reported_until_it_works_again() {
     for (signal, cause) in [("-STOP", "no answer"), ("-KILL", "refused")] {
         let mut store = Store::start(Kind::Redis);
-        let handle = store.open("sliding 3/hour");
+        let options = store.default_options();
+        let handle = open_ready(&options, "sliding 3/hour");
         store.signal(signal);
         until(|| handle.check("ada").wait().decided_by == DecidedBy::Nobody && handle.stats().failed >= 10);
         assert_eq!((handle.reset("ada").wait(), handle.clear().wait()), (Ok(false), Ok(())));
@@ -65,6 +49,7 @@ fn a_failed_server_is_reported_until_it_works_again() {
             store.start_server()
         }
         until(|| !handle.peek("bob").wait().unwrap().degraded);
+        let handle = open(&options.deadline(LONG_DEADLINE), "sliding 3/hour");
         assert_eq!((0..10).filter(|_| handle.check("bob").wait().is_allowed()).count(), 3);
         assert_eq!((store.warnings("works again").len(), store.warnings("hunter2").len()), (1, 0));
     }

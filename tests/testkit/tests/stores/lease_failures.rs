@@ -1,7 +1,7 @@
 //! Leases when the store restarts or is down, and when the process exits.
 
 use crate::concurrency::open;
-use crate::store::{Kind, MINUTE, Store};
+use crate::store::{Kind, MINUTE, Store, named};
 use crate::{assert_waits, for_stores, soon, until};
 use ratelimit_any::{AcquireError, Concurrency, DecidedBy, Options};
 use ratelimit_testkit::{free_port, redis::Server};
@@ -39,7 +39,7 @@ fn a_denied_call_waits_through_a_failure(kind: Kind) {
     let mut store = Store::start(kind);
     let jobs = open(&store.options(), 1);
     // Like the lease of another process, a reservation is not in the ledger.
-    until(|| jobs.reserve("ada", "other").wait().unwrap().is_allowed());
+    assert!(jobs.reserve("ada", "other").wait().unwrap().is_allowed());
     let mut waiter = jobs.acquire("ada", None);
     // After this round trip, the call's own denial has arrived.
     assert_eq!(jobs.in_flight("ada").wait(), 1);
@@ -69,8 +69,8 @@ fn a_call_that_the_store_never_denied_falls_back() {
 #[ignore = "needs redis"]
 fn a_denied_request_is_checked_again_unless_this_process_fills_the_limit() {
     let server = Server::start("redis-server", &[]);
-    let jobs = open(&Options::new().name("jobs").address(&server.url()), 1);
-    until(|| jobs.reserve("ada", "other").wait().unwrap().is_allowed());
+    let jobs = open(&named("jobs").address(&server.url()), 1);
+    assert!(jobs.reserve("ada", "other").wait().unwrap().is_allowed());
     let _own = jobs.acquire("bob", MINUTE).wait().unwrap();
     let checks_of = |key: &str| {
         let before = server.number("cmdstat_evalsha:calls=");
@@ -82,7 +82,7 @@ fn a_denied_request_is_checked_again_unless_this_process_fills_the_limit() {
 
 for_stores!(an_exit_waits_for_the_release_of_a_dropped_lease: redis, postgres);
 fn an_exit_waits_for_the_release_of_a_dropped_lease(kind: Kind) {
-    let open_at = |url: &str| open(&Options::new().name("exports").address(url), 1);
+    let open_at = |url: &str| open(&named("exports").address(url), 1);
     if let Ok(url) = env::var("EXITING_HOLDER") {
         drop(open_at(&url).acquire("ada", MINUTE).wait().unwrap());
         process::exit(0);

@@ -1,8 +1,9 @@
-//! One suite for all stores. Each test opens a handle by an address, with default options unless it is about an option.
+//! One suite for all stores. Its handles have a long deadline, except in tests of a timeout and in the burst tests.
 
 #![cfg(unix)]
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout, reason = "tests")]
 
+mod burst;
 mod concurrency;
 mod decisions;
 mod failures;
@@ -30,13 +31,17 @@ mod warnings;
 /// Runs a function of a [`store::Kind`] as one test for each store that is named, or for all. `by url` leaves out the
 /// swap stores, whose handles share only their counters.
 ///
-/// A store's test is ignored if it needs a server. `cluster = "slow"` ignores it for another reason.
+/// A store's test is ignored if it needs a server. `cluster = "slow"` ignores it for another reason, and
+/// `as burst` leaves all of them to `make test-burst`.
 macro_rules! for_stores {
     ($test:ident) => {
         crate::for_stores!($test: memory, folder, redis, cluster, postgres, pgbouncer, swap, lossy_swap);
     };
     ($test:ident by url) => {
         crate::for_stores!($test: memory, folder, redis, cluster, postgres, pgbouncer);
+    };
+    ($test:ident as burst: $($store:ident),+) => {
+        crate::for_stores!($test: $($store = "burst"),+);
     };
     ($test:ident: $($store:ident $(= $reason:literal)?),+) => {
         mod $test {

@@ -1,9 +1,9 @@
 //! Views, settlements and blocks meet waiters, remembered refusals and stores that fail.
 
 use crate::load::all;
-use crate::store::{Kind, MINUTE, Store, open, open_ready};
+use crate::store::{Kind, MINUTE, Store, named, open, open_ready};
 use crate::{assert_waits, for_stores, soon, until};
-use ratelimit_any::{CallError, DecidedBy, Increment, OnStoreError, Options};
+use ratelimit_any::{CallError, DecidedBy, Increment, OnStoreError};
 use ratelimit_core::ManualClock;
 use std::sync::Arc;
 use std::time::Duration;
@@ -152,10 +152,8 @@ fn charges_and_blocks_that_miss_the_store_reach_the_fallback_and_blocks_are_rese
 
 #[test]
 fn a_function_as_store_has_views_but_no_costs_and_blocks() {
-    let handle = open(
-        &Options::new().name("function-with-views").store(Arc::new(Increment::blocking(|_| Ok::<_, String>(7)))),
-        "5/day",
-    );
+    let handle =
+        open(&named("function-with-views").store(Arc::new(Increment::blocking(|_| Ok::<_, String>(7)))), "5/day");
     let made = handle.with_limits("9/day").unwrap().check("ada").wait();
     assert_eq!((made.is_allowed(), made.limit, made.remaining), (true, 9, 2));
     assert!(matches!(handle.charge("ada", 1).wait(), Err(CallError::Unsupported(_))));

@@ -1,24 +1,20 @@
 //! Places under an ID of the user's.
 
 use crate::concurrency::open;
-use crate::store::{Kind, MINUTE, Store};
+use crate::store::{Kind, MINUTE, Store, named};
 use crate::{assert_waits, for_stores, soon, until};
 use ratelimit_any::{Concurrency, DecidedBy, Decision, OnStoreError, Options};
 use ratelimit_core::ManualClock;
 use ratelimit_testkit::redis::Server;
 
-/// Returns the first decision of the store itself. Repeating a reservation changes nothing.
 fn reserve(jobs: &Concurrency, key: &str, id: &str) -> Decision {
-    let mut decision = Decision::default();
-    until(|| {
-        decision = jobs.reserve(key, id).wait().unwrap();
-        !decision.degraded
-    });
+    let decision = jobs.reserve(key, id).wait().unwrap();
+    assert!(!decision.degraded, "{decision:?}");
     decision
 }
 
 fn release(jobs: &Concurrency, key: &str, id: &str) {
-    until(|| jobs.release(key, id).wait().unwrap());
+    assert!(jobs.release(key, id).wait().unwrap());
 }
 
 for_stores!(a_reservation_counts_once_until_any_handle_releases_it:
@@ -103,7 +99,7 @@ fn reservations_in_memory_respect_the_cap_on_keys() {
 #[ignore = "needs redis"]
 fn the_stored_id_of_a_reservation_stays_the_same() {
     let server = Server::start("redis-server", &[]);
-    let jobs = open(&Options::new().name("jobs").address(&server.url()), 1);
+    let jobs = open(&named("jobs").address(&server.url()), 1);
     assert!(reserve(&jobs, "ada", "run-é").is_allowed());
     let keys = server.run("KEYS *{ada}");
     let script = "local all = table.concat(redis.call('HGETALL', KEYS[1])) \

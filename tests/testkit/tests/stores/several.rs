@@ -1,7 +1,7 @@
 //! `check_all` and `consume_all` take from several limiters or from none.
 
 use crate::load::all;
-use crate::store::{Kind, MINUTE, Store, open};
+use crate::store::{Kind, MINUTE, Store, named, open};
 use crate::{assert_waits, for_stores, soon, until};
 use ratelimit_any::{AsKey, CallError, Handle, Increment, OnStoreError, Options, WaitError, check_all, consume_all};
 use ratelimit_core::KeyRef;
@@ -42,9 +42,7 @@ for_stores!(two_handles_of_one_limit_are_the_same_counts by url);
 
 fn a_call_that_is_dropped_gives_back(kind: Kind) {
     let (near, far) = (Store::start(kind), Store::start(Kind::Redis));
-    // The call has to stay in its second part until it is dropped.
-    let (first, second) = (near.open("sliding 5/hour"), open(&far.options().deadline(MINUTE), "sliding 5/hour"));
-    second.ready(MINUTE).wait().unwrap();
+    let (first, second) = (near.open("sliding 5/hour"), far.open("sliding 5/hour"));
     far.signal("-STOP");
     let mut call = check_all(&[part(&first, 2), part(&second, 2)]);
     until(|| {
@@ -127,7 +125,7 @@ fn a_function_as_store_can_only_be_the_last_part() {
     let count = Arc::new(AtomicU64::new(4));
     let counter = Arc::clone(&count);
     let store = Increment::blocking(move |_| Ok::<_, String>(counter.fetch_add(1, Ordering::Relaxed) + 1));
-    let function = open(&Options::new().name("function-as-a-part").store(Arc::new(store)), "5/day");
+    let function = open(&named("function-as-a-part").store(Arc::new(store)), "5/day");
     let own = open(&Options::new(), "sliding 5/hour");
     let first = Handle::start_check_all(&[part(&function, 1), part(&own, 1)], None).wait();
     assert!(matches!(first, Err(CallError::Unsupported(_))), "{first:?}");

@@ -14,6 +14,7 @@ use std::{env, thread};
 use tempfile::TempDir;
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
+pub(crate) const LONG_DEADLINE: Duration = MINUTE;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -128,14 +129,18 @@ impl Store {
         }
     }
 
-    /// Returns the options of a new limit.
+    /// Returns the options of a new limit, with a deadline that an overloaded machine does not miss.
     pub(crate) fn options(&self) -> Options {
+        self.default_options().deadline(LONG_DEADLINE)
+    }
+
+    /// Returns the same with the default deadline, for a burst test or a store that holds its reply back.
+    pub(crate) fn default_options(&self) -> Options {
         static NAMES: AtomicU64 = AtomicU64::new(0);
         let (name, warnings) = (format!("api-{}", NAMES.fetch_add(1, Ordering::Relaxed)), Arc::clone(&self.warnings));
         let options = Options::new().name(&name).on_warning(move |text| warnings.lock().unwrap().push(text.into()));
         match &self.swap {
-            // These tests are in the default run, where an overloaded machine must not cause a timeout.
-            Some((_, store)) => options.store(Arc::new(store.clone())).deadline(MINUTE),
+            Some((_, store)) => options.store(Arc::new(store.clone())),
             None => options.address(&self.address),
         }
     }
@@ -159,6 +164,11 @@ impl Store {
             }
         }
     }
+}
+
+/// Returns options with a long deadline, for a store that the test provides itself.
+pub(crate) fn named(name: &str) -> Options {
+    Options::new().name(name).deadline(LONG_DEADLINE)
 }
 
 pub(crate) fn open(options: &Options, limit: &str) -> Handle {

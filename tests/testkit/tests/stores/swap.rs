@@ -5,7 +5,7 @@
 mod replay;
 
 use crate::load::all;
-use crate::store::{Kind, MINUTE, Store, open, open_ready};
+use crate::store::{Kind, MINUTE, Store, named, open, open_ready};
 use crate::swap_table::Table;
 use crate::{for_stores, soon, until};
 use ratelimit_any::{CallError, DecidedBy, OpenError, Options, Policy, SwapStore, wall_clock_ms};
@@ -18,7 +18,7 @@ use std::thread;
 use tokio::runtime::{Builder, Runtime};
 
 fn options(store: impl shared::Store + 'static) -> Options {
-    Options::new().name("api").store(Arc::new(store)).deadline(MINUTE).on_warning(|_| {})
+    named("api").store(Arc::new(store)).on_warning(|_| {})
 }
 
 fn runtime() -> Runtime {

@@ -1,7 +1,7 @@
 //! Taking never gives: no check, charge or block raises `remaining` in any view.
 
 use crate::for_stores;
-use crate::store::{Kind, MINUTE, Store, open_ready};
+use crate::store::{Kind, Store};
 use ratelimit_any::{AsKey, Handle, Policy};
 use ratelimit_core::Records;
 use ratelimit_core::driver::{Operation, Reply};
@@ -19,7 +19,7 @@ fn taking_raises_remaining_in_no_view(kind: Kind) {
     let (store, seed, key) = (Store::start(kind), seed(), "ada".as_key());
     for limits in ["sliding N/1s", "sliding N/1279ms; N/2s; sliding N/3s", "N/1s; bucket 200 + 400/s"] {
         let texts = ["5", "1", "40", "5000"].map(|limit| limits.replace('N', limit));
-        let handle = open_ready(&store.options().deadline(MINUTE), &texts[0]);
+        let handle = store.open(&texts[0]);
         let views = texts.each_ref().map(|text| handle.with_limits(text).unwrap());
         let policies = texts.map(|text| Policy::parse_stack(&text).unwrap());
         let (records, mut record) = (Records::new(&policies[0]).unwrap(), Vec::new());
@@ -65,7 +65,7 @@ for_stores!(taking_raises_remaining_in_no_view:
 
 fn ten_days_of_charges_count_at_most_a_64th_too_long(kind: Kind) {
     let store = Store::start(kind);
-    let handle = open_ready(&store.options().deadline(MINUTE), "sliding 5/day");
+    let handle = store.open("sliding 5/day");
     let plan = handle.with_limits("sliding 20000/day").unwrap();
     for minute in 0..10 * 1_440 {
         let now_ms = START_MS + minute * 60_000;

@@ -2,7 +2,6 @@
 
 use proptest::prelude::*;
 use proptest::sample::select;
-use proptest::test_runner::RngSeed;
 use ratelimit_any::{ClusterConfig, Store};
 use ratelimit_postgres::{Postgres, inspect};
 use ratelimit_redis::Redis;
@@ -63,11 +62,7 @@ fn escaped(text: &str) -> String {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        rng_seed: RngSeed::Fixed(1),
-        failure_persistence: None,
-        ..ProptestConfig::default()
-    })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn an_escaped_password_changes_nothing_else(password in "(?s).{1,12}", host in HOST, port in 1..=u16::MAX) {

@@ -34,6 +34,8 @@ impl Apply for AtOnce<Arc<dyn Counts>> {
             table.rows.lock().unwrap().clear();
             return Box::pin(ready(Ok(Reply::Done)));
         }
+        // The timeouts of the vectors are not in real time.
+        let times = Times { send_until_ms: u64::MAX, ..times };
         Box::pin(ready(Call::of_task(self.0.apply(operation, times)).wait()))
     }
 
