@@ -1,4 +1,4 @@
-# Finds what the pinned versions hide: breakage by new frameworks and runtimes, and code that needs a newer Rust.
+# Finds what the pinned versions and seeds hide: breakage by new frameworks and runtimes, rare cases, and code that needs a newer Rust.
 name: weekly
 
 on:
@@ -24,6 +24,29 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@v7
         with: { name: logs-latest, path: target/logs }
+
+  seeds:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    env:
+      TESTS: test test-rust test-rust-slow test-postgres
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with: { node-version: "20" }
+      - run: make tools FOR="$TESTS"
+      - run: |
+          export RATELIMIT_SEED=$SRANDOM PROPTEST_RNG_SEED=$SRANDOM
+          echo "RATELIMIT_SEED=$RATELIMIT_SEED PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED"
+          xargs python3 scripts/run.py <<<"$TESTS"
+      - if: ${{ !cancelled() }}
+        run: |
+          first=$SRANDOM
+          make --keep-going simulate simulate-cluster test-peers-python test-peers-javascript \
+            SIMULATIONS="$first..$((first + 1000))" ARGS="--first $first"
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with: { name: logs-seeds, path: target/logs }
 
   msrv:
     runs-on: ubuntu-24.04

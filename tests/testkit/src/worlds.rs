@@ -4,7 +4,6 @@ use std::env;
 use std::io::{BufRead, BufReader, Error, ErrorKind, Result};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
-use std::time::UNIX_EPOCH;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -40,7 +39,7 @@ struct LastLine {
     summary: Summary,
 }
 
-/// Returns the seed of `$RATELIMIT_SEED`, else one taken from the time of day.
+/// Returns the seed of `$RATELIMIT_SEED`, else a fixed one.
 ///
 /// # Panics
 /// If the variable is no number.
@@ -48,7 +47,7 @@ struct LastLine {
 pub fn seed() -> u64 {
     match env::var("RATELIMIT_SEED") {
         Ok(seed) => seed.parse().expect("RATELIMIT_SEED is a number below 2^32"),
-        Err(_) => UNIX_EPOCH.elapsed().unwrap_or_default().subsec_nanos().into(),
+        Err(_) => 1,
     }
 }
 

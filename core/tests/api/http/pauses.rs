@@ -1,7 +1,6 @@
 //! The pause that a response asks for: the vectors, and properties of random responses.
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use ratelimit_core::http::{pause_ms, pause_with_backoff_ms};
 use ratelimit_testkit::http::{PauseQuestion, pause_cases};
 
@@ -31,8 +30,6 @@ fn header() -> impl Strategy<Value = (String, String)> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
     #[test]
     fn a_duration_is_read_as_it_was_written(ms in 0..YEAR_MS) {
         let seconds = format!("{}.{:03}", ms / 1000, ms % 1000);

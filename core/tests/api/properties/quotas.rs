@@ -3,7 +3,6 @@
 use super::policies::{MAX_NOW_MS, MAX_PERMITS, bucket, ms};
 use super::world::{Call, Time, World, cases, worlds, worlds_of};
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use ratelimit_core::{Decision, Kind, Limiter, Policy};
 
 const IN_RANGE: &str = "the numbers are in range";
@@ -72,7 +71,7 @@ fn verify_unnoticed(world: &World, acts: &[Act], disturb: impl Fn(&Limiter, u64)
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..cases(200) })]
+    #![proptest_config(cases(200))]
 
     #[test]
     fn waits_are_exact(world in worlds(Time::Free), acts in acts()) {
