@@ -33,7 +33,7 @@ endif
 		--limit "bucket 20 + 1/s; 2000/hour" -- "$${LOG:-$(TARGET)/demo/access.log}"
 	@echo; echo "The plot is $(TARGET)/demo/plot.svg."
 
-demo-shared: build-wheel ## Start Redis and three web workers, and show that they enforce one shared limit
+demo-shared: build-venv-all build-wheel ## Start Redis and three web workers, and show that they enforce one shared limit
 	@command -v redis-server >/dev/null || $(RUN) --tools test-redis
 	$(TARGET)/python/venv/bin/python examples/shared-workers/demo.py
 
@@ -82,6 +82,9 @@ npm: ## Pack the npm package with this platform's addon, as one archive in targe
 	rm -rf "$(TARGET)/npm"
 	node node/build/main.mjs archive "$(TARGET)/npm"
 
+version: ## Set the version of all packages: make version TO=1.2.3
+	@$(PYTHON) scripts/version.py "$(TO)"
+
 licenses: build-licenses ## Regenerate LICENSE-THIRD-PARTY after a change to Cargo.lock
 
 check-rust-projects: ## Build the manual's Rust examples in new projects, with only the crates that they name
@@ -93,7 +96,7 @@ release-check: ## Build and pack the release artifacts, and test them. Publishes
 
 ##@ Parts of `make test`
 
-test-core: ## The core crate's integration tests, with an eighth of the seeds
+test-core: ## The core crate's API and allocations, with an eighth of the seeds
 test-redis: ## The Redis store, against servers that the tests start
 test-c: ## C and C++ programs, with the shared library
 test-python: ## The Python wheel
@@ -102,7 +105,7 @@ test-javascript: ## The npm package in Node.js, as a native addon and as WebAsse
 ##@ What `make test-all` adds
 
 test-rest: ## All of these
-test-rust: ## `cargo test` with all seeds: every crate's unit and integration tests, and the Rust examples in the manual
+test-rust: ## `cargo test` with all seeds: every crate's tests, the simulations, and the Rust examples in the manual
 test-rust-slow: ## The Rust tests that are marked as slow
 test-redis-others: ## The other Rust tests that need Redis, such as the CLI's
 test-valkey: ## The Redis store with Valkey
@@ -142,6 +145,11 @@ test-deploys: ## The stores while their clocks jump or the process is frozen, an
 test-leases: ## Python, Node.js and C workers share a concurrency limit, while some are killed
 test-databases: ## The examples of your own database, on SQLite, MariaDB and Memcached
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
+test-burst: ## The default deadline under bursts and delays. These four run last, and need an idle machine
+test-burst-rust: ## In Rust, with every store
+test-burst-python: ## In Python
+test-burst-javascript: ## In JavaScript
+test-burst-deploys: ## In processes that are frozen, or whose clocks jump
 
 ##@ Other systems, tested on x86-64 Linux before a release
 
@@ -161,5 +169,5 @@ check-%:
 build-%:
 	@$(RUN) $@
 
-.PHONY: help demo demo-shared playground docs test test-all test-platforms check tools fix fix-node library install npm licenses release-check
+.PHONY: help demo demo-shared playground docs test test-all test-platforms check tools fix fix-node library install npm version licenses release-check
 include tests/rules.mk benches/rules.mk

@@ -27,7 +27,8 @@ updates:
       python: { patterns: ["*"] }
 
   - package-ecosystem: npm
-    directories: [/node/build, /node/test, /node/test/packaging, /node/test/runtimes, /site, /tests/peers/javascript]
+    directories:
+      [/benches/javascript, /node/build, /node/test, /node/test/packaging, /node/test/runtimes, /site, /tests/peers/javascript]
     schedule: { interval: monthly }
     ignore:
       # Major versions are held for Node.js 20, Express 4 and TypeDoc. `make test-latest` covers newer frameworks.

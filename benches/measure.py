@@ -17,6 +17,7 @@ from typing import TextIO
 
 import databases
 import postgres
+import recipes
 import redis_server
 import steps
 from run import Run
@@ -39,26 +40,26 @@ PACKAGES = " ".join(f"--package ratelimit-{name}" for name in ("bench", "c", "no
 BUILDS = {
     **steps.BUILDS,
     # One build for all parts. With fewer packages the dependencies would get other features, and be compiled again.
-    "build-native": steps.build(
+    "build-native": recipes.build(
         f'[ "$RATELIMIT_BUILT" != "$CARGO_TARGET_DIR/release" ] || '
         f"cargo build --locked --release {PACKAGES} --features ratelimit-python/abi3",
         needs="cargo cc",
     ),
-    "build-venv": steps.build(steps.venv("bench", "benches/requirements.txt"), needs="venv"),
+    "build-venv": recipes.build(recipes.venv("bench", "benches/requirements.txt"), needs="venv"),
     # Through a link, as older checkouts have it, npm would delete the tests' packages.
-    "build-npm-peers": steps.build(
+    "build-npm-peers": recipes.build(
         "[ ! -L benches/javascript/node_modules ] || rm benches/javascript/node_modules\n"
-        + steps.npm_ci("", "for-benchmarks", directory="benches/javascript"),
+        + recipes.npm_ci("", "for-benchmarks", directory="benches/javascript"),
         needs="node",
     ),
     # Node.js looks for packages only in a program's directory and its parents.
-    "build-npm-link": steps.build(
+    "build-npm-link": recipes.build(
         "ln -sfn ../node/test/node_modules benches/node_modules", "build-npm build-npm-peers"
     ),
-    "build-database-clients": steps.build(
-        steps.npm_ci("", "for-benchmarks", directory="benches/javascript/databases"), needs="node mariadbd"
+    "build-database-clients": recipes.build(
+        recipes.npm_ci("", "for-benchmarks", directory="benches/javascript/databases"), needs="node mariadbd"
     ),
-    "build-go": steps.build(
+    "build-go": recipes.build(
         # Go's cache does not notice another answer of pkg-config, but it notices these flags.
         """export CGO_CFLAGS="-O2 -I$RATELIMIT_PREFIX/include" PKG_CONFIG_PATH="$RATELIMIT_PREFIX/lib/pkgconfig"
         cd benches/go; go build -buildvcs=false -o "$BENCH/check-go" """,
@@ -132,7 +133,7 @@ def build(parts: list[str]) -> dict[str, str]:
     run = Run({name: replace(step, script=exports + step.script) for name, step in BUILDS.items()}, WORK / "logs", 2)
     needs = {part: f"{PARTS[part].builds} build-venv" for part in parts}
     run.run(" ".join(needs.values()).split())
-    return {part: reason for part in parts if (reason := run.obstacle(steps.Step("", needs[part])))}
+    return {part: reason for part in parts if (reason := run.obstacle(recipes.Step("", needs[part])))}
 
 
 def run_program(program: str, log: TextIO, rows: str) -> str:
@@ -169,7 +170,7 @@ def main(arguments: list[str]) -> None:
     WORK.mkdir(parents=True, exist_ok=True)
     failed = {} if os.environ.get("BUILD") == "no" else build(parts)
     if "--build" not in arguments:
-        path = f"{VARIABLES['BIN']}:{steps.environment()['PATH']}"
+        path = f"{VARIABLES['BIN']}:{recipes.environment()['PATH']}"
         os.environ.update(VARIABLES, PATH=path, PYTHONPATH=str(ROOT / "benches"))
         failed |= page.update(PAGE, [part for part in parts if part not in failed], measure)
         page.write(ROOT / "README.md", "headlines", page.headlines(PAGE.read_text(encoding="utf-8")))

@@ -40,6 +40,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--reason", action="append", required=True)
     parser.add_argument("--exclude", nargs="+", default=[], metavar="PROGRAM")
+    parser.add_argument("--threads", type=int, default=THREADS)
     given, filters = parser.parse_args(), shlex.split(os.environ.get("ARGS", ""))
     failures, count = [], 0
     for built in map(json.loads, sys.stdin.readlines()):
@@ -53,7 +54,7 @@ def main() -> None:
         ]
         if names := [name for name, reason in ignored.items() if reason in given.reason]:
             count += len(names)
-            command = [built["executable"], "--ignored", f"--test-threads={THREADS}", "--exact", *names]
+            command = [built["executable"], "--ignored", f"--test-threads={given.threads}", "--exact", *names]
             if subprocess.run(command, cwd=Path(built["manifest_path"]).parent).returncode:
                 failures.append(f"{built['target']['src_path']} has failed")
     sys.exit("\n".join(failures) or (0 if count else f"no test matches {given.reason} and {filters}"))

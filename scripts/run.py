@@ -1,6 +1,6 @@
 """Runs steps of steps.py and those that they need, several at a time. Goes on after a failure; ends with a summary.
 
-    run.py NAME...            groups or single steps, one after the other
+    run.py NAME...            groups or single steps; earlier ones get a free job first
     run.py --tools NAME...    only installs their tools, with sudo or brew
 
 The output of each step is in target/logs. docs/internals/testing.md lists the variables.
@@ -26,9 +26,10 @@ if sys.platform == "win32":
 if sys.version_info < (3, 10):  # noqa: UP036
     sys.exit(f"Python is {sys.version.split()[0]}, but this needs 3.10 or later: run make with PYTHON=python3.13")
 
+import recipes
 import steps
 import tools
-from steps import Step
+from recipes import Step
 
 # How cargo, tests/c and pytest, unittest, Node.js and Maven report the number of their tests.
 PASSED = re.compile(r"(?m)^(?:(?:test result: ok\. |C: )?(\d+) passed|Ran (\d+) test|\S pass (\d+)$|Tests run: (\d+))")
@@ -78,7 +79,7 @@ class Job:
             self.process = subprocess.Popen(
                 ["bash", "-c", script],
                 cwd=tools.ROOT,
-                env=steps.environment(),
+                env=recipes.environment(),
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
@@ -137,14 +138,23 @@ class Run:
         if result.state == "FAILED":
             print(result.quoted(), flush=True)
 
+    def can_start(self, step: Step, waiting: list[str], running: list[str]) -> bool:
+        unfinished = waiting + running
+        if len(running) >= self.jobs or any(name in unfinished for name in f"{step.after} {step.follows}".split()):
+            return False
+        if step.runs_alone:
+            return not running and all(self.known[name].runs_alone for name in waiting)
+        return True
+
     def run(self, names: list[str]) -> None:
-        waiting = [name for name in self.plan(names) if name not in self.results]
+        included = {other for name in names for other in self.known[name].includes.split()}
+        waiting = [name for name in self.plan(names) if name not in self.results and name not in included]
         running: dict[str, Job] = {}
         try:
             while waiting or running:
                 for name in list(waiting):
                     step = self.known[name]
-                    if len(running) < self.jobs and all(each in self.results for each in step.after.split()):
+                    if self.can_start(step, waiting, list(running)):
                         waiting.remove(name)
                         if reason := self.obstacle(step):
                             self.record(name, Result("not run", reason))
@@ -186,22 +196,22 @@ def main(arguments: list[str]) -> int:
     # A shell starts background jobs with SIGINT ignored. With a handler here, the steps get the usual behaviour.
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda number, _: sys.exit(128 + number))
-    # One more than the CPUs, because many tests wait for a server or a timer.
-    jobs = int(os.environ.get("JOBS") or min(os.cpu_count() or 2, 4) + 1)
+    # Two more than the CPUs, because many tests wait for a server or a timer.
+    jobs = int(os.environ.get("JOBS") or min(os.cpu_count() or 2, 4) + 2)
     run = Run(steps.STEPS, tools.TARGET / "logs", max(1, jobs))
     if "--tools" in arguments:
         tools.install(run.tools_of(names), is_asked_for=True)
         sys.exit("\n".join(f"missing: {line}" for line in tools.advice(run.tools_of(names))) or 0)
     if os.environ.get("BUILD") == "no":
         run.results = {name: Result("ok", "as it was") for name in run.plan(names) if run.known[name].is_build}
-    times = []
-    for name, group in asked.items():
-        begun = time.monotonic()
-        tools.install(run.tools_of(group))
-        run.run(group)
-        times.append("make {}: {:.0f} min {:.0f} s".format(name, *divmod(time.monotonic() - begun, 60)))
+    begun = time.monotonic()
+    tools.install(run.tools_of(names))
+    run.run(names)
+    minutes, seconds = divmod(round(time.monotonic() - begun), 60)
+    duration = f"make {' '.join(asked)}: {minutes} min {seconds} s"
+    states = [result.state for name, result in run.results.items() if name in names]
     # Who asks for one step wants that one.
-    is_strict = bool(os.environ.get("CI")) or all(run.results[name].state == "not run" for name in names)
+    is_strict = bool(os.environ.get("CI")) or all(state == "not run" for state in states)
     lines, passed, failed = run.summary(is_strict)
     lines += [f"missing: {line}" for line in tools.advice(run.tools_of(names))]
     again = [name for name, result in run.results.items() if result.state == "FAILED"]
@@ -210,7 +220,7 @@ def main(arguments: list[str]) -> int:
         lines += [f"{name}:\n{run.results[name].quoted()}" for name in again]
     lines += [f"to run again: make {' '.join(again)}"] if again else []
     if passed or failed:
-        print("\nSummary", *lines, *times, f"{passed} passed, {failed} failed", sep="\n")
+        print("\nSummary", *lines, duration, f"{passed} passed, {failed} failed", sep="\n")
     return int(failed > 0)
 
 

@@ -1,6 +1,7 @@
 """The runner hides no failure, and lets nothing hang."""
 
 import contextlib
+import graphlib
 import io
 import os
 import re
@@ -11,10 +12,11 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
+import recipes
 import steps
 import tools
+from recipes import Step
 from run import Run, main
-from steps import Step
 
 ABSENT = {"absent-a": tools.Tool("a", "a"), "absent-b": tools.Tool("b", "b")}
 
@@ -29,7 +31,7 @@ def run(**known: Step) -> Run:
 @mock.patch.dict(tools.TOOLS, ABSENT)
 class Runner(unittest.TestCase):
     def test_a_failure_stops_only_what_needs_it(self) -> None:
-        done = run(a=steps.build("false; echo on"), b=Step("true", "a"), c=Step("echo 3 passed"))
+        done = run(a=recipes.build("false; echo on"), b=Step("true", "a"), c=Step("echo 3 passed"))
         self.assertEqual([done.results[name].state for name in "abc"], ["FAILED", "not run", "ok"])
         self.assertEqual(done.results["a"].output, "")
         self.assertEqual(done.summary(is_strict=False)[1:], (3, 1))
@@ -56,6 +58,22 @@ class Runner(unittest.TestCase):
         ):
             self.assertEqual(main(["a", "b"]), 1)
         self.assertIn("a:\n    | the cause\nto run again: make a\n", output.getvalue().partition("Summary")[2])
+
+    def test_a_step_follows_another_only_if_that_runs_and_even_if_it_fails(self) -> None:
+        done = run(a=Step("true", follows="b absent"), b=Step("sleep 0.2; false"))
+        self.assertEqual([(name, each.state) for name, each in done.results.items()], [("b", "FAILED"), ("a", "ok")])
+
+    def test_steps_that_run_alone_come_last_and_one_at_a_time(self) -> None:
+        done = run(a=Step("sleep 0.2", runs_alone=True), b=Step("true", runs_alone=True), c=Step("sleep 0.4"))
+        self.assertEqual(list(done.results), ["c", "a", "b"])
+
+    def test_a_step_that_another_includes_is_omitted(self) -> None:
+        self.assertEqual(list(run(a=Step("true"), b=Step("true", includes="a")).results), ["b"])
+
+    def test_no_step_waits_for_ever(self) -> None:
+        graph = {name: f"{step.after} {step.follows}".split() for name, step in steps.STEPS.items()}
+        self.assertCountEqual(graphlib.TopologicalSorter(graph).static_order(), steps.STEPS)
+        self.assertEqual([name for names in graph.values() for name in names if steps.STEPS[name].runs_alone], [])
 
     def test_a_step_without_an_end_is_ended(self) -> None:
         self.assertIn("no end after 0 s", run(a=Step("sleep 600", limit_s=0)).results["a"].reason)
@@ -88,7 +106,7 @@ class Runner(unittest.TestCase):
 
     def test_make_lists_every_test_and_every_tool_is_known(self) -> None:
         listed = re.findall(r"^(test-[a-z-]+): ##", (tools.ROOT / "Makefile").read_text(), re.MULTILINE)
-        groups = ["test-all", "test-rest", "test-platforms"]
+        groups = ["test-all", "test-rest", "test-burst", "test-platforms"]
         self.assertEqual(set(listed), {*steps.TEST, *steps.REST, *steps.PLATFORMS, *groups})
         for step in steps.STEPS.values():
             self.assertLessEqual(set(f"{step.needs} {step.wants}".split()), set(tools.TOOLS))

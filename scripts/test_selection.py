@@ -9,6 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import recipes
 import steps
 from tools import ROOT
 
@@ -64,4 +65,4 @@ class Selection(unittest.TestCase):
         files = subprocess.check_output(["git", "ls-files", "*.test.mjs"], cwd=ROOT / "node/test", text=True).split()
         self.assertTrue(files)
         for directory in {Path(file).parts[0] for file in files}:
-            self.assertIn(steps.node_test(directory), scripts)
+            self.assertIn(recipes.node_test(directory), scripts)

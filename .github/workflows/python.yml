@@ -106,7 +106,7 @@ jobs:
       - uses: actions/setup-python@v7
         with: { python-version: "3.14t" }
       - run: make tools FOR="test-python test-python-postgres"
-      - run: pip install --requirement python/requirements.txt
+      - run: pip install --requirement python/requirements-all.txt
       - run: maturin build --release --locked --features pyo3/macros --interpreter python --out dist
         working-directory: python
       - run: |

@@ -29,6 +29,7 @@ jobs:
         with: { node-version: "20" }
       - uses: actions/setup-python@v7
         with: { python-version: "3.13" }
+      - uses: Swatinem/rust-cache@v2
       - run: make tools
       - run: make test
       # These differ by system, and the job `rest` covers only Linux.
@@ -37,7 +38,7 @@ jobs:
           TESTS: >-
             test-rust test-rust-slow test-redis-others test-postgres test-c-static test-c-header test-c-install test-command
             test-python-web test-python-slow test-python-types test-javascript-slow test-javascript-stores
-            test-javascript-package test-web test-scripts
+            test-javascript-package test-web test-scripts test-burst
         run: |
           make tools FOR="$TESTS"
           xargs python3 scripts/run.py <<<"$TESTS"
@@ -57,6 +58,7 @@ jobs:
         with: { node-version: "20" }
       - uses: actions/setup-python@v7
         with: { python-version: "3.13" }
+      - uses: Swatinem/rust-cache@v2
       - run: RATELIMIT_ALL_SEEDS=yes cargo test --locked --package ratelimit-core
       - name: Python
         run: |
@@ -82,7 +84,8 @@ jobs:
       # It installs actionlint, which Debian lacks.
       - uses: mamba-org/setup-micromamba@v3
       - run: git config --global --add safe.directory "$PWD"
-      - run: make --keep-going check test-rest
+      - uses: Swatinem/rust-cache@v2
+      - run: python3 scripts/run.py check test-rest
       - if: failure()
         uses: actions/upload-artifact@v7
         with: { name: logs-rest, path: target/logs }

@@ -1,7 +1,8 @@
 """Measures the official SDKs of OpenAI and Anthropic, paced and plain, against a mock API: `run.py [SECONDS]`.
 
 It starts Redis and the mocks on loopback, prints a table, and fails if a paced client misses a target. Run it with the
-Python of the tests, after `RELEASE=yes python3 scripts/run.py build-wheel build-npm build-packaging`.
+Python of the tests, after `RELEASE=yes python3 scripts/run.py
+build-venv-all build-wheel build-npm build-packaging`.
 docs/performance.md gives the range of each column.
 """
 
