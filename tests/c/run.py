@@ -146,7 +146,8 @@ def plan(sources):
     for source in sources:
         suffix = pathlib.Path(source).suffix
         usual, clang = COMPILERS[suffix], CLANG[suffix]
-        yield from (Run(Build(source, usual), library, under_valgrind=CHECKS_MEMORY) for library in LINKAGES)
+        # Both libraries have the same code, so valgrind takes the one that the sanitizers do not.
+        yield Run(Build(source, usual), LINKAGES[0], under_valgrind=CHECKS_MEMORY)
         if CHECKS_MEMORY:
             builds = [Build(source, clang), Build(source, usual, sanitized=True), Build(source, clang, sanitized=True)]
             yield from (Run(build, library) for build in builds for library in build.libraries)

@@ -6,16 +6,19 @@ use ratelimit_core::{Config, Limiter, ManualClock, Policy};
 use std::task::Waker;
 use std::time::Duration;
 
+/// Without `std` the waiters are in a sorted list, where this test takes quadratic time.
+const CALLS: u32 = if cfg!(feature = "std") { 100_000 } else { 20_000 };
+
 #[test]
-fn a_hundred_thousand_cancelled_calls_leave_no_memory() {
+fn thousands_of_cancelled_calls_leave_no_memory() {
     let clock = ManualClock::new(0).expect("0 is in range");
     let config = Config::with_clock([Policy::fixed_window(1, Duration::from_secs(1))], clock);
     // Some of them wait for room.
-    let config = config.max_identities(30_000).max_waiters(100_000);
+    let config = config.max_identities((CALLS / 3).into()).max_waiters(CALLS);
     let limiter = Limiter::from_config(config).expect("the policy is in range");
     assert!(limiter.allow("ada"));
     let before = live_bytes();
-    let mut calls: Vec<_> = (0..100_000_u32)
+    let mut calls: Vec<_> = (0..CALLS)
         .map(|number| {
             // Half of them wait for one key.
             let key = if number % 2 == 0 { 0 } else { number };
@@ -25,11 +28,12 @@ fn a_hundred_thousand_cancelled_calls_leave_no_memory() {
             call
         })
         .collect();
-    assert_eq!(limiter.queue().waiters(), 100_000);
-    println!("{} bytes for each call", (live_bytes() - before) / 100_000);
+    assert_eq!(limiter.queue().waiters(), calls.len());
+    println!("{} bytes for each call", (live_bytes() - before) / i64::from(CALLS));
     // From the middle, from the end and from the front.
-    calls.drain(30_000..60_000);
-    calls.truncate(20_000);
+    let tenth = calls.len() / 10;
+    calls.drain(3 * tenth..6 * tenth);
+    calls.truncate(2 * tenth);
     drop(calls);
     assert!(limiter.queue().is_idle());
     limiter.clear();
