@@ -35,7 +35,7 @@ type Swap = dyn Fn(String, Option<String>, String, i64) -> Answer<bool> + Send +
 /// is `deny`. A check that keeps losing its swap to other processes is denied at its deadline.
 ///
 /// ```
-/// # use ratelimit_shared::{Shared, SwapStore};
+/// # use ratelimit_shared::{SharedOptions, SwapStore};
 /// use std::collections::HashMap;
 /// use std::convert::Infallible;
 /// use std::sync::{Arc, Mutex};
@@ -56,7 +56,8 @@ type Swap = dyn Fn(String, Option<String>, String, i64) -> Answer<bool> + Send +
 ///         Ok::<_, Infallible>(is_unchanged)
 ///     },
 /// );
-/// # let limiter = Shared::new(&["sliding 1/minute".parse()?], "login", &store)?;
+/// # let options = SharedOptions::new().deadline(std::time::Duration::from_secs(60));
+/// # let limiter = options.open(&["sliding 1/minute".parse()?], "login", &store)?;
 /// # tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
 /// #     assert!(limiter.check("ada").await.is_allowed() && !limiter.check("ada").await.is_allowed());
 /// # });

@@ -7,6 +7,9 @@ use ratelimit_any::{DecidedBy, Increment, OnStoreError, Options, Policy};
 use ratelimit_core::driver::Call;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+const DEADLINE: Duration = Duration::from_secs(60);
 
 #[test]
 fn async_calls_use_the_fallback_and_then_the_store() {
@@ -16,7 +19,7 @@ fn async_calls_use_the_fallback_and_then_the_store() {
     static CALLS: AtomicU64 = AtomicU64::new(0);
     let store = Increment::blocking(|_| Ok::<_, String>(CALLS.fetch_add(1, Ordering::Relaxed) + 1));
     let options = Options::new().name("api").store(Arc::new(store)).on_store_error(OnStoreError::Local);
-    let limiter = options.open(&Policy::parse_stack("1/100ms").unwrap()).unwrap();
+    let limiter = options.deadline(DEADLINE).open(&Policy::parse_stack("1/100ms").unwrap()).unwrap();
     let consume = || Call::of_task(Box::pin(limiter.consume("ada", 1, None))).wait().unwrap().decided_by;
     let without = |resource| {
         let mut before = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
@@ -32,6 +35,6 @@ fn async_calls_use_the_fallback_and_then_the_store() {
     // No address space means no stack for a thread.
     assert_eq!(without(libc::RLIMIT_AS), [DecidedBy::Local; 2]);
     assert_eq!(without(libc::RLIMIT_NOFILE), [DecidedBy::Local; 2]);
-    limiter.ready(std::time::Duration::from_secs(60)).wait().unwrap();
+    limiter.ready(DEADLINE).wait().unwrap();
     assert_eq!(CALLS.load(Ordering::Relaxed), 1);
 }

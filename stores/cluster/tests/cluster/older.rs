@@ -4,6 +4,7 @@ use crate::proxy::Proxy;
 use ratelimit_cluster::{Cluster, ClusterConfig};
 use ratelimit_core::{DecidedBy, Policy};
 use ratelimit_shared::{OnStoreError, SharedOptions};
+use ratelimit_testkit::until;
 use std::sync::mpsc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
@@ -43,6 +44,11 @@ async fn new_policies_use_the_local_fallback_and_others_stay_shared() {
     assert_eq!(open(options(), "sliding 5/day", &leader).check("ada").await.remaining, 4);
     tokio::spawn(hide_calendars(listener, leader));
     let follower = join(&[&proxy], &format!("127.0.0.1:{}", Proxy::dead_end().port));
+    until("the follower has found the leader", async || {
+        let status = follower.status();
+        status.leader.is_some() && !status.is_leader
+    })
+    .await;
     assert_eq!(open(options(), "sliding 5/day", &follower).check("ada").await.remaining, 3);
 
     for limits in ["2/year", "sliding 2/day by hour"] {

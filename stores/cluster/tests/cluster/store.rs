@@ -9,6 +9,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::runtime::Handle;
 
 fn join(other: Option<SocketAddr>) -> Cluster {
     Cluster::join(ClusterConfig::new(other.map(|address| address.to_string())).listen("127.0.0.1:0")).unwrap()
@@ -32,7 +33,9 @@ async fn a_burst_is_decided_in_its_order() {
 #[tokio::test]
 async fn a_cluster_that_searches_is_busy_and_sends_no_late_call() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let counts = open(&join(silent.local_addr().ok()), "sliding 5/hour");
+    let config = ClusterConfig::new([silent.local_addr().unwrap().to_string()]).listen("127.0.0.1:0");
+    // On this runtime, discovery cannot end before the first `await`.
+    let counts = open(&Cluster::join(config.runtime(Handle::current())).unwrap(), "sliding 5/hour");
     let began_ms = now_ms();
     let times = Times { at_ms: None, deadline_ms: 50, send_until_ms: began_ms + 50 };
     let take = Operation::Decide { key: "ada".as_key(), cost: 1, take: true };

@@ -12,13 +12,20 @@ fn start<const N: usize>() -> ([u16; N], Vec<Process>) {
     let ports = free_ports();
     let processes = ports.iter().map(|port| Process::start(*port, &ports));
     let mut processes: Vec<_> = processes.collect();
-    assert_eq!(processes.iter_mut().map(|process| process.ask("check 1/day 1")).sum::<u64>(), 1);
+    until_connected(&mut processes);
+    assert_eq!(processes.iter_mut().map(|process| process.ask("check 1/360d 1")).sum::<u64>(), 1);
     (ports, processes)
+}
+
+/// Waits until each process reaches all others. Discovery gives up on a slow peer, and both then lead for a while.
+fn until_connected(processes: &mut [Process]) {
+    let others = processes.len() as u64 - 1;
+    processes.iter_mut().for_each(|process| process.until("connected", others..));
 }
 
 /// Has all processes make calls at the same time; returns how many were allowed.
 fn check(processes: &mut [Process], calls: u64) -> u64 {
-    processes.iter_mut().for_each(|process| process.tell(&format!("check 100/day {calls}")));
+    processes.iter_mut().for_each(|process| process.tell(&format!("check 100/360d {calls}")));
     processes.iter_mut().map(Process::answer).sum()
 }
 
@@ -32,8 +39,8 @@ fn three_processes_grant_exactly_the_limit() {
 #[test]
 fn callers_that_do_not_wait_give_their_permits_back() {
     let (_, mut processes) = start::<2>();
-    processes.iter_mut().for_each(|process| assert_eq!(process.ask("drop 100/day 50"), 0));
-    processes.iter_mut().for_each(|process| process.until("left 100/day", 99..));
+    processes.iter_mut().for_each(|process| assert_eq!(process.ask("drop 100/360d 50"), 0));
+    processes.iter_mut().for_each(|process| process.until("left 100/360d", 99..));
     assert_eq!(check(&mut processes, 200), 100);
 }
 
@@ -80,25 +87,26 @@ fn a_paused_leader_costs_the_permits_of_its_own_callers() {
 #[test]
 fn processes_restart_in_order_under_load_without_an_extra_permit() {
     let (ports, mut processes) = start::<3>();
-    processes.iter_mut().for_each(|process| assert_eq!(process.ask("load 1000000/day"), 0));
+    processes.iter_mut().for_each(|process| assert_eq!(process.ask("load 1000000/360d"), 0));
     let mut allowed = 0;
     for port in ports {
-        sleep(Duration::from_millis(200));
+        let left = processes[0].ask("left 1000000/360d");
+        processes[0].until("left 1000000/360d", ..left - 500);
         let mut old = processes.remove(0);
         assert_eq!(old.ask("leave"), 1, "it left without giving its counts to another process");
         allowed += old.ask("stop");
         drop(old);
         let mut new = Process::start(port, &ports);
-        new.ask("load 1000000/day");
+        new.ask("load 1000000/360d");
         processes.push(new);
         // Otherwise, on a slow machine, the last old process can leave before a new one has joined.
-        processes.iter_mut().for_each(|process| process.until("connected", 2..));
+        until_connected(&mut processes);
     }
     allowed += processes.iter_mut().map(|process| process.ask("stop")).sum::<u64>();
     assert!(allowed >= 500, "{allowed} permits: the load was too small");
     // `left` reports what would remain after one more permit.
     let left = 1_000_000 - allowed - 1;
-    processes.iter_mut().for_each(|process| process.until("left 1000000/day", left..=left));
+    processes.iter_mut().for_each(|process| process.until("left 1000000/360d", left..=left));
 }
 
 #[test]
@@ -112,7 +120,7 @@ fn a_third_process_replaces_a_broken_link() {
         Process::start_with(ports[1], &ports[2..], &[("CLUSTER_ANNOUNCE", &announce(1))]),
         Process::start(ports[2], &[]),
     ];
-    processes.iter_mut().for_each(|process| process.until("connected", 2..));
+    until_connected(&mut processes);
     assert_eq!(check(&mut processes, 20), 60);
     proxies.iter().for_each(|proxy| proxy.cut(true));
     assert_eq!(check(&mut processes, 100), 40);
@@ -127,12 +135,13 @@ fn two_sides_of_a_cut_network_grant_a_limit_each_and_then_agree() {
         Process::start_with(ports[this], &[proxies[other].port], &[("CLUSTER_ANNOUNCE", &announce)])
     };
     let mut processes = vec![start(0, 1), start(1, 0)];
+    until_connected(&mut processes);
     assert_eq!(check(&mut processes, 20), 40);
     proxies.iter().for_each(|proxy| proxy.cut(true));
     // The side of the leader still counts all 40 permits, the other one its own 20.
     assert_eq!(check(&mut processes, 200), 60 + 80);
     proxies.iter().for_each(|proxy| proxy.cut(false));
-    processes.iter_mut().for_each(|process| process.until("connected", 1..));
+    until_connected(&mut processes);
     assert_eq!(check(&mut processes, 200), 0);
 }
 
@@ -156,7 +165,8 @@ fn silent_strangers_do_not_keep_a_process_out() {
     assert_eq!(check(&mut processes, 200), 100);
     for mut stranger in strangers {
         stranger.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-        let ended = stranger.read(&mut [0]).map_err(|error| error.kind());
+        // Unlike `read`, it is not interrupted when this process is stopped and resumed.
+        let ended = stranger.read_to_end(&mut Vec::new()).map_err(|error| error.kind());
         assert!(matches!(ended, Ok(0) | Err(ErrorKind::ConnectionReset)), "{ended:?}");
     }
 }
@@ -197,6 +207,7 @@ fn the_last_process_does_not_wait_for_one_that_was_killed() {
 fn the_only_listed_process_is_found_before_it_decides_again() {
     let ports: [u16; 2] = free_ports();
     let mut processes = Vec::from(ports.map(|port| Process::start(port, &ports[..1])));
+    until_connected(&mut processes);
     assert_eq!(check(&mut processes, 30), 60);
     processes.remove(0).leave();
     sleep(Duration::from_secs(2));

@@ -11,9 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 pub(crate) const SECRET: &str = "an example of a secret, 32 bytes";
+/// Outlasts discovery and leader changes, also on a busy machine.
+const DEADLINE: Duration = Duration::from_secs(60);
 
 /// A process of a cluster. It is killed when this is dropped.
 pub(crate) struct Process {
@@ -67,7 +69,7 @@ impl Process {
     pub(crate) fn until(&mut self, task: &str, wanted: impl RangeBounds<u64>) {
         let began = Instant::now();
         while !wanted.contains(&self.ask(task)) {
-            assert!(began.elapsed() < Duration::from_secs(60), "{task} stays at {}", self.ask(task));
+            assert!(began.elapsed() < DEADLINE, "{task} stays at {}", self.ask(task));
             std::thread::sleep(Duration::from_millis(20));
         }
     }
@@ -160,7 +162,8 @@ async fn run() {
         let result = match words[..] {
             ["check", limit, calls] => {
                 let calls = calls.parse().unwrap();
-                check(open(&cluster, limit), calls, Duration::ZERO, Arc::default()).await
+                let checks = check(open(&cluster, limit), calls, Duration::ZERO, Arc::default());
+                timeout(DEADLINE, checks).await.expect("the cluster decides")
             }
             ["burst", limit, calls] => {
                 let policies = Policy::parse_stack(limit).unwrap();
@@ -190,7 +193,7 @@ async fn run() {
                 stopped.store(true, Ordering::Relaxed);
                 load.take().unwrap().await.unwrap()
             }
-            ["leave"] => u64::from(cluster.leave(Duration::from_secs(5)).await),
+            ["leave"] => u64::from(cluster.leave(DEADLINE).await),
             ["leave", ms] => u64::from(cluster.leave(Duration::from_millis(ms.parse().unwrap())).await),
             ["fill", keys] => {
                 let counts = cluster.open("many", &Policy::parse_stack("sliding 1/day").unwrap()).unwrap();
@@ -210,7 +213,7 @@ async fn run() {
 /// A limiter that allows only what the cluster has granted.
 fn open(cluster: &Cluster, limit: &str) -> Shared {
     let policies = Policy::parse_stack(limit).unwrap();
-    let options = SharedOptions::new().on_store_error(OnStoreError::Deny);
+    let options = SharedOptions::new().deadline(DEADLINE).on_store_error(OnStoreError::Deny);
     options.refusal_memory(Duration::ZERO).open(&policies, "test", cluster).unwrap()
 }
 

@@ -4,7 +4,7 @@ use crate::common::{BUCKET, LOG, file, open, policies};
 use ratelimit_core::Kind;
 use ratelimit_host::{HostLimiter, OpenError, OpenOptions};
 use std::fs::{self, File, Permissions};
-use std::hash::{BuildHasher, RandomState};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -105,8 +105,8 @@ fn a_file_is_shared_only_by_processes_that_can_share_its_lock() {
 
 #[test]
 fn a_damaged_file_ends_no_process_and_keeps_whole_keys() {
-    let random = RandomState::new();
-    println!("{random:?}");
+    let (random, seed) = (BuildHasherDefault::<DefaultHasher>::new(), ratelimit_testkit::seed());
+    println!("RATELIMIT_SEED={seed}");
     for limit in [BUCKET, LOG] {
         let folder = tempfile::tempdir().unwrap();
         let limiter = open(folder.path(), limit, 200);
@@ -117,7 +117,7 @@ fn a_damaged_file_ends_no_process_and_keeps_whole_keys() {
         for round in 0..40_u64 {
             let mut bytes = good.clone();
             for place in 0..20_u64 {
-                let number = random.hash_one((round, place));
+                let number = random.hash_one((seed, round, place));
                 // Everything after the first bytes, which say whose file it is.
                 let at = 80 + usize::try_from(number >> 8).unwrap() % (bytes.len() - 88);
                 bytes[at..at + 8].copy_from_slice(&random.hash_one(number).to_le_bytes());

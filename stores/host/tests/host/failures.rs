@@ -92,7 +92,7 @@ fn a_stopped_process_is_waited_for_once_and_reported() {
 
     stopped.signal(Signal::CONT);
     let other = open(stopped.folder.path(), LIMIT, 100);
-    assert!((0..30).any(|_| !other.check("bob").degraded), "the file stayed unusable");
+    assert!(!other.check("bob").degraded, "the file stayed unusable");
     assert!((0..30).filter(|_| !limiter.check("bob").degraded).count() > 1);
     assert_eq!(limiter.stats().failed, 202);
     assert_eq!(warnings.try_iter().filter(|warning| warning.ends_with("works again")).count(), 1);
@@ -184,11 +184,11 @@ fn a_call_that_gets_no_turn_is_decided_in_its_process() {
 }
 
 #[test]
+#[ignore = "burst"]
 fn contention_is_no_failure() {
     let folder = tempfile::tempdir().unwrap();
     let mut children: Vec<_> = (0..32).map(|_| worker::start("contend .", folder.path())).collect();
-    children.iter_mut().for_each(|child| _ = worker::result(child));
-    File::create(folder.path().join("start")).unwrap();
+    worker::start_together(&mut children, folder.path());
     assert_eq!(children.iter_mut().map(worker::result).sum::<u64>(), 300);
     assert!(children.iter_mut().all(|child| child.wait().unwrap().success()));
 }

@@ -1,11 +1,10 @@
 //! Several processes use one file.
 
-use crate::common::{BUCKET, LOG, open};
+use crate::common::{BUCKET, DEADLINE, LOG, open};
 use crate::worker::{self, WINDOWS};
 use ratelimit_core::queue::Permits;
 use ratelimit_core::{Kind, Limiter};
 use ratelimit_host::{AnyLimiter, HostLimiter};
-use std::time::Duration;
 
 #[test]
 fn processes_together_take_exactly_the_limit() {
@@ -49,12 +48,16 @@ fn limiters_and_threads_of_one_process_share_the_counts() {
 fn threads_that_wait_in_two_processes_share_the_permits() {
     let folder = tempfile::tempdir().unwrap();
     let limiter = open(folder.path(), WINDOWS, 100);
-    let from_ms = (limiter.now_ms() / 100 + 10) * 100;
-    let mut children = [0, 1].map(|_| worker::start(&format!("wait {from_ms}"), folder.path()));
+    let first_window = limiter.now_ms() / 100;
+    let mut children = [0, 1].map(|_| worker::start("wait .", folder.path()));
+    worker::start_together(&mut children, folder.path());
     let permits = children.each_mut().map(worker::result);
     println!("{permits:?}");
     assert!(children.iter_mut().all(|child| child.wait().unwrap().success()));
-    assert!(permits.iter().sum::<u64>() <= 300);
+    assert_eq!(permits.iter().sum::<u64>(), 300);
+    // Each of the 20 threads has taken one more permit.
+    let windows = limiter.now_ms() / 100 - first_window + 1;
+    assert!(windows >= 32, "320 permits in {windows} windows");
     assert!(permits.iter().all(|own| *own >= 60), "{permits:?} permits");
 }
 
@@ -65,5 +68,5 @@ fn a_forked_process_does_not_wait_for_the_threads_of_its_parent() {
     limiter.queue().enter_process(u32::MAX);
     let _caller = limiter.queue().join("ada", u64::MAX).unwrap();
     let limiter = AnyLimiter::Memory(limiter);
-    assert!(limiter.consume_blocking("ada", 1, Some(Duration::from_millis(20))).unwrap().is_allowed());
+    assert!(limiter.consume_blocking("ada", 1, Some(DEADLINE)).unwrap().is_allowed());
 }

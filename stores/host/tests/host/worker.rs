@@ -1,6 +1,7 @@
 //! What the tests run in processes of their own: this program again, with a task in its environment.
 
-use crate::common::{BUCKET, LOG, open};
+use crate::common::{BUCKET, LOG, open, policies};
+use ratelimit_host::HostLimiter;
 use std::env;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -29,6 +30,19 @@ pub(crate) fn result(child: &mut Child) -> u64 {
     result.expect("the process printed no result").parse().unwrap()
 }
 
+/// Lets tasks that call `wait_for_start` begin, once all are ready.
+pub(crate) fn start_together(children: &mut [Child], folder: &Path) {
+    children.iter_mut().for_each(|child| _ = result(child));
+    File::create(folder.join("start")).unwrap();
+}
+
+fn wait_for_start(folder: &Path) {
+    println!("result 0");
+    while !folder.join("start").exists() {
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
 #[test]
 #[ignore = "helper: other tests run it in processes of their own"]
 fn run() {
@@ -47,7 +61,7 @@ fn run() {
             hold(&folder);
         }
         ("hold", _) => hold(&folder),
-        ("wait", from_ms) => println!("result {}", wait(&folder, from_ms.parse().unwrap())),
+        ("wait", _) => println!("result {}", wait(&folder)),
         _ => panic!("no such task: {task}"),
     }
 }
@@ -86,12 +100,14 @@ fn count(folder: &Path, own: &str) {
     }
 }
 
-/// Ten threads wait for a key again and again; returns how many permits they got in 30 windows from `from_ms` on.
-fn wait(folder: &Path, from_ms: u64) -> usize {
+/// Ten threads wait for a key again and again; returns how many of the first 300 permits they got.
+fn wait(folder: &Path) -> usize {
     let limiter = open(folder, WINDOWS, 100);
+    let first_300 = open(&folder.join("total"), LOG, 100);
+    wait_for_start(folder);
     let count = || {
-        let times = (0..).map(|_| limiter.consume_blocking("ada", 1, None).unwrap().at_ms);
-        times.take_while(|at_ms| *at_ms < from_ms + 3_000).filter(|at_ms| *at_ms >= from_ms).count()
+        let decisions = (0..).map(|_| limiter.consume_blocking("ada", 1, None).unwrap());
+        decisions.take_while(|decision| decision.is_allowed() && first_300.allow("ada")).count()
     };
     thread::scope(|scope| {
         let threads: Vec<_> = (0..10).map(|_| scope.spawn(count)).collect();
@@ -99,13 +115,10 @@ fn wait(folder: &Path, from_ms: u64) -> usize {
     })
 }
 
-/// Checks one key for longer than the deadline, from when the test says so. Prints how many calls the file allowed.
+/// Checks one key for longer than the default deadline. Prints how many calls the file allowed.
 fn contend(folder: &Path) {
-    let limiter = open(folder, LOG, 100);
-    println!("result 0");
-    while !folder.join("start").exists() {
-        thread::sleep(Duration::from_millis(20));
-    }
+    let limiter = HostLimiter::open(folder, "test", &policies(LOG)).unwrap();
+    wait_for_start(folder);
     let until_ms = limiter.now_ms() + 1_500;
     let decisions = (0..).map_while(|_| (limiter.now_ms() < until_ms).then(|| limiter.check("ada")));
     println!("result {}", decisions.filter(|decision| decision.is_allowed() && !decision.degraded).count());

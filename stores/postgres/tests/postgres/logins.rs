@@ -1,6 +1,6 @@
 //! How many sockets a process takes at a server that queues its logins or queries. The tests move tokio's clock.
 
-use crate::{host_of, open, skip};
+use crate::{host_of, open, open_with_default_deadline, skip};
 use ratelimit_core::AsKey;
 use ratelimit_shared::{Counts, StoreError};
 use ratelimit_testkit::{PostgresServer, until};
@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::sleep;
+use tokio::time::{Instant, advance, pause, resume, sleep};
 use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage};
 
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
@@ -50,20 +50,24 @@ impl Queue {
     /// Makes a call and a `clear` each second, each with a new store. Returns how the last call fails.
     async fn use_for_three_minutes(&self, query: &str) -> StoreError {
         let url = format!("postgres://app@{}/app?{query}", self.host);
-        let check = || tokio::spawn(open(&url, "5/day").decide("ada".as_key(), None, 1, true));
+        let check = || tokio::spawn(open_with_default_deadline(&url, "5/day").decide("ada".as_key(), None, 1, true));
         check();
         until("the first login has arrived", async || self.count() > 0).await;
         let mut last = check();
+        let began = Instant::now();
         for second in 0..180 {
             if second < 165 {
                 last = check();
-                tokio::spawn(open(&url, "5/day").clear());
+                tokio::spawn(open_with_default_deadline(&url, "5/day").clear());
             }
             // Each sleep gives the runtime, which has one thread, a turn.
             for _ in 0..3 {
                 sleep(Duration::from_millis(1)).await;
             }
-            skip(1).await;
+            // Real time passes too, and must not add to the three minutes.
+            pause();
+            advance(Duration::from_secs(second + 1).saturating_sub(began.elapsed())).await;
+            resume();
         }
         last.await.unwrap().unwrap_err()
     }
@@ -134,7 +138,7 @@ async fn call_and_skip(counts: &Arc<dyn Counts>) {
 #[ignore = "needs pgbouncer"]
 async fn a_pooler_that_queues_queries_loses_two_client_slots() {
     let server = PostgresServer::start(&["--pooler"]);
-    let counts = open(&server.url, "sliding 5/day");
+    let counts = open_with_default_deadline(&server.url, "sliding 5/day");
     let check = || counts.decide("ada".as_key(), None, 1, true);
     let _ = check().await.unwrap();
     let console = connect(&server.url.replace("/postgres", "/pgbouncer")).await;
@@ -171,7 +175,7 @@ async fn a_connection_whose_query_a_pooler_has_sent_to_a_hung_server_is_replaced
     }
     drop(others);
     server.run("-STOP");
-    let counts = open(&server.url, "sliding 5/day");
+    let counts = open_with_default_deadline(&server.url, "sliding 5/day");
     until("a third connection is queued", async || {
         call_and_skip(&counts).await;
         count_clients(&console, "waiting").await > 0

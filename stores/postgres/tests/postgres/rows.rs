@@ -1,6 +1,6 @@
 //! Locks, cleanup and unusual rows.
 
-use crate::{host_of, open, skip};
+use crate::{host_of, open, open_with_default_deadline, skip};
 use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_testkit::{PostgresServer, until};
@@ -83,7 +83,7 @@ async fn a_late_login_with_the_other_reading_of_a_url_does_not_move_the_process_
     let url = servers[0].url.replace(literal, &proxy.local_addr().unwrap().to_string());
     let url = format!("{url}?sslmode=disable&port={}", alternative.split_once(':').unwrap().1);
     let check = || {
-        let counts = open(&url, "sliding 5/day");
+        let counts = open_with_default_deadline(&url, "sliding 5/day");
         tokio::spawn(async move { counts.decide("ada".as_key(), None, 1, true).await.unwrap().remaining })
     };
     let late = check();

@@ -137,6 +137,8 @@ mod tests {
         for _ in 0..5 {
             assert_eq!(fallback.attempt(|| Err::<(), _>("gone")), None);
         }
+        // Postpones the next probe, which would be due after a real second.
+        assert!(fallback.health.take_probe(crate::now_ms() + 3_600_000));
         assert_eq!(fallback.attempt(|| Ok::<_, &str>(1)), None, "the store was tried");
         let [first, second] = [0, 1].map(|now_ms| fallback.decide("ada".as_key(), now_ms, 1, true));
         assert!(first.is_allowed() && first.degraded && !second.is_allowed());

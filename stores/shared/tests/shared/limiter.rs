@@ -1,13 +1,14 @@
 //! Shared limiters over a store in memory that can be slow or fail.
 
-use ratelimit_core::{AsKey, Decision, Hit, KeyRef, Limiter, Policy, WaitError};
+use ratelimit_core::driver::{Limit, Supervisor};
+use ratelimit_core::{AsKey, Clock, Decision, Hit, KeyRef, Limiter, Policy, WaitError};
 use ratelimit_shared::{
     Answer, CallError, Counts, Increment, OnStoreError, OpenError, Shared, SharedOptions, Store, StoreError,
 };
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// Answers after `delay_ms`; fails while `fails` is 1. `asked` counts the questions.
 #[derive(Debug, Default)]
@@ -73,11 +74,22 @@ impl Counts for Memory {
     }
 }
 
-fn limiter(store: &Memory, options: SharedOptions) -> Shared {
-    options.open(&Policy::parse_stack("sliding 3/hour").expect("a policy"), "test", store).expect("in range")
+fn long_deadline() -> SharedOptions {
+    SharedOptions::new().deadline(Duration::from_secs(60))
 }
 
-#[tokio::test]
+/// Returns a limiter whose deadlines, deny cache and circuit breaker follow tokio's clock, which its test pauses.
+fn limiter(store: &Memory, options: SharedOptions) -> Shared {
+    let policies = Policy::parse_stack("sliding 3/hour").expect("a policy");
+    let Shared(opened) = options.open(&policies, "test", store).expect("in range");
+    let (backend, settings) = (Arc::clone(opened.backend()), opened.settings().clone());
+    let (start, start_ms) = (Instant::now(), ratelimit_shared::now_ms());
+    let clock = Clock::from_fn(move || start_ms + u64::try_from(start.elapsed().as_millis()).expect("it fits"));
+    let limit = Limit::new("test", &policies, &*backend, settings.max_waiters, clock).expect("in range");
+    Shared(Arc::new(Supervisor::new(limit, backend, settings)))
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_shared_limiter_has_the_verbs_of_a_limiter() {
     let store = Memory::default();
     let limiter = limiter(&store, SharedOptions::new().refusal_memory(Duration::ZERO));
@@ -104,7 +116,7 @@ fn a_custom_store_is_rejected_for_calendars_and_steps_but_a_function_is_not() {
     assert!(open("5/month", &Increment::blocking(|_| Ok::<_, String>(1))).is_ok());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_refused_key_asks_the_store_once_a_second() {
     let store = Memory::default();
     let limiter = limiter(&store, SharedOptions::new());
@@ -119,7 +131,7 @@ async fn a_refused_key_asks_the_store_once_a_second() {
     assert!(limiter.check("ada").await.is_allowed(), "a reset ends the memory");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_slow_store_is_waited_for_until_the_deadline_and_late_permits_come_back() {
     let store = Memory::default();
     let limiter = limiter(&store, SharedOptions::new().on_store_error(OnStoreError::Deny));
@@ -127,7 +139,6 @@ async fn a_slow_store_is_waited_for_until_the_deadline_and_late_permits_come_bac
     let decision = limiter.check("ada").await;
     assert_eq!((decision.is_allowed(), decision.degraded, decision.retry_after_ms), (false, true, Some(1_000)));
     store.0.delay_ms.store(0, Ordering::Relaxed);
-    tokio::time::pause();
     sleep(Duration::from_secs(5)).await;
     assert_eq!(limiter.remaining("ada").await, Ok(3), "the late permit was given back");
 }
@@ -142,7 +153,7 @@ async fn a_caller_that_goes_away_takes_nothing() {
     assert_eq!(limiter.remaining("ada").await, Ok(3));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_way_to_answer_without_the_store() {
     let (store, warnings) = (Memory::default(), Arc::new(AtomicU32::new(0)));
     let count = Arc::clone(&warnings);
@@ -188,7 +199,7 @@ async fn a_function_is_a_store() {
         if hit.expires_at_ms < 400_000 { Err("the clock is wrong") } else { Ok(*count) }
     });
     let minute = Policy::parse_stack("2/minute").expect("a policy");
-    let limiter = SharedOptions::new().refusal_memory(Duration::ZERO).open(&minute, "test", &store).expect("in range");
+    let limiter = long_deadline().refusal_memory(Duration::ZERO).open(&minute, "test", &store).expect("in range");
     let mut answers = Vec::new();
     for now_ms in [600_000, 600_001, 659_000, 660_000] {
         let decision = limiter.check_at("ada", now_ms, 1).await.expect("in range");
@@ -256,7 +267,7 @@ async fn the_counts_of_a_function_can_be_called_directly() {
 
 fn quick(store: &Memory) -> Shared {
     let policies = Policy::parse_stack("bucket 1 + 50/second").expect("a policy");
-    SharedOptions::new().max_waiters(3).open(&policies, "test", store).expect("in range")
+    long_deadline().max_waiters(3).open(&policies, "test", store).expect("in range")
 }
 
 #[tokio::test]
@@ -274,7 +285,7 @@ async fn calls_wait_in_order_and_ask_once_a_permit() {
     assert!(store.0.asked.load(Ordering::Relaxed) <= 9, "{:?}", store.0.asked);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_call_that_cannot_succeed_in_time_fails_at_once() {
     let store = Memory::default();
     let limiter = limiter(&store, SharedOptions::new());
@@ -289,7 +300,7 @@ async fn a_call_that_cannot_succeed_in_time_fails_at_once() {
     assert_eq!((limiter.stats().allowed, limiter.stats().denied, limiter.stats().exceeds_limit), (1, 2, 1));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_refund_wakes_the_first_and_close_ends_the_others() {
     let store = Memory::default();
     let limiter = limiter(&store, SharedOptions::new());
@@ -324,8 +335,7 @@ fn a_blocking_function_needs_no_thread_that_runs_tasks() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("it needs no thread");
     let store = Increment::blocking(|_| Ok::<u64, String>(6));
     let policies = Policy::parse_stack("5/minute").expect("it is valid");
-    let limiter =
-        SharedOptions::new().deadline(Duration::from_secs(60)).open(&policies, "a", &store).expect("it opens");
+    let limiter = long_deadline().open(&policies, "a", &store).expect("it opens");
     let _entered = runtime.enter();
     let decision = ratelimit_shared::block_on(limiter.check("ada"), Duration::from_secs(60));
     assert!(!decision.expect("it does not hang").is_allowed());

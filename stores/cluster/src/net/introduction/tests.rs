@@ -3,6 +3,7 @@ use crate::net::frame::{Frame, Member};
 use crate::net::tls::{Certificates, PROOF, Role, Tls};
 use crate::node::NodeId;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use std::sync::mpsc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
@@ -20,11 +21,19 @@ fn process(cluster: &str, number: u64) -> Introduction {
     }
 }
 
+/// Keeps tokio's paused clock from jumping to the handshake's deadline, until the result is dropped.
+fn hold_clock() -> mpsc::Sender<()> {
+    let (guard, released) = mpsc::channel();
+    tokio::task::spawn_blocking(move || released.recv());
+    guard
+}
+
 /// What both ends of a new connection find out: the one that dialled, and the one that listens.
 async fn meet(
     (dialler, dialler_tls): (&Introduction, Option<&Tls>),
     (listener, listener_tls): (&Introduction, Option<&Tls>),
 ) -> (Result<Introduction, HandshakeError>, Result<Introduction, HandshakeError>) {
+    let _held = hold_clock();
     let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let dial = async {
         let socket = TcpStream::connect(port.local_addr().unwrap()).await.unwrap();
@@ -45,7 +54,7 @@ fn secret(secret: &[u8]) -> Tls {
     Tls::with_secret(secret).unwrap()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn processes_with_one_secret_find_out_who_the_other_is() {
     let (a, b) = (process("shop", 1), process("shop", 2));
     let (at_a, at_b) = meet((&a, Some(&secret(SECRET))), (&b, Some(&secret(SECRET)))).await;
@@ -54,7 +63,7 @@ async fn processes_with_one_secret_find_out_who_the_other_is() {
     assert_eq!((at_a.unwrap(), at_b.unwrap()), (b, a));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn another_secret_gets_no_answer() {
     let (a, b) = (process("shop", 1), process("shop", 2));
     let other = secret(b"another secret with its 32 bytes");
@@ -63,7 +72,7 @@ async fn another_secret_gets_no_answer() {
     assert!(matches!(at_b, Err(HandshakeError::WrongSecret)), "{at_b:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_paused_process_is_not_mistaken_for_one_with_another_secret() {
     let paused = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let socket = TcpStream::connect(paused.local_addr().unwrap()).await.unwrap();
@@ -72,7 +81,7 @@ async fn a_paused_process_is_not_mistaken_for_one_with_another_secret() {
     assert_eq!(error.to_string(), cause);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn both_ends_notice_that_only_one_uses_tls() {
     let (a, b) = (process("shop", 1), process("shop", 2));
     let (at_a, at_b) = meet((&a, None), (&b, Some(&secret(SECRET)))).await;
@@ -87,7 +96,7 @@ async fn both_ends_notice_that_only_one_uses_tls() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn both_ends_name_the_other_cluster() {
     let (a, b) = (process("shop", 1), process("blog", 2));
     let (at_a, at_b) = meet((&a, Some(&secret(SECRET))), (&b, Some(&secret(SECRET)))).await;
@@ -95,8 +104,9 @@ async fn both_ends_name_the_other_cluster() {
     assert_eq!(at_b.unwrap_err().to_string(), "it belongs to the cluster \"shop\"");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn another_version_is_named() {
+    let _held = hold_clock();
     let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut newer = TcpStream::connect(port.local_addr().unwrap()).await.unwrap();
     let mut bytes = Vec::new();
@@ -107,7 +117,7 @@ async fn another_version_is_named() {
     assert_eq!(met.unwrap_err().to_string(), "it has version 2 of the protocol, this process has version 1");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn certificates_of_one_authority_are_accepted_and_others_are_not() {
     struct Authority(String, Issuer<'static, KeyPair>);
     let authority = |name: &str| {
@@ -133,7 +143,7 @@ async fn certificates_of_one_authority_are_accepted_and_others_are_not() {
     assert!(at_a.is_err() && at_b.is_err(), "the process that listens has a certificate of another authority");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_silent_stranger_is_cut_off_and_learns_nothing() {
     for tls in [None, Some(secret(SECRET))] {
         let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
