@@ -23,7 +23,7 @@ pub(crate) fn config(policies: &[ratelimit_policy]) -> ratelimit_config {
         name: null(),
         name_length: 0,
         on_store_error: 0,
-        deadline_ms: 0,
+        deadline_ms: 60_000,
         store: null(),
         store_length: 0,
         increment: None,

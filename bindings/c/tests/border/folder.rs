@@ -82,7 +82,10 @@ fn limiters_of_one_name_share_the_counts_in_every_call() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("limits");
     let path = path.to_str().unwrap();
-    let [one, two, other] = ["login", "login", "api"].map(|name| open(&config(path, name)));
+    // A fixed window could end during the test.
+    let sliding = ratelimit_policy { algorithm: 3, ..POLICY };
+    let [one, two, other] =
+        ["login", "login", "api"].map(|name| open(&ratelimit_config { policies: &sliding, ..config(path, name) }));
     let ada = key(b"ada");
     for now_ms in [RATELIMIT_NOW, u64::from(u32::MAX) * 1000] {
         let (mut decisions, mut left, mut number, mut had_row) = ([UNTOUCHED; 3], 0, 0, false);

@@ -135,7 +135,9 @@ fn silent_server() -> (std::net::TcpListener, &'static str) {
 #[test]
 fn a_server_that_does_not_answer_makes_decisions_degraded() {
     let (_socket, address) = silent_server();
-    let (status, _, limiter) = open(&with_store("login", Some(address), &Counts::default()));
+    // 0 selects the default deadline.
+    let (status, _, limiter) =
+        open(&ratelimit_config { deadline_ms: 0, ..with_store("login", Some(address), &Counts::default()) });
     assert_eq!(status, RATELIMIT_OK, "{}", message());
     let decision = check(limiter, &key(b"ada"), RATELIMIT_NOW);
     // SAFETY: the pointer is to a decision.

@@ -169,7 +169,7 @@ fn an_answer_that_is_known_at_once_needs_no_function() {
 #[test]
 fn a_limiter_that_is_closed_or_freed_ends_its_waits() {
     for closes in [true, false] {
-        let limiter = limiter("1/day");
+        let limiter = limiter("sliding 1/day");
         check(limiter, &key(b"ada"), RATELIMIT_NOW);
         let (sender, answers) = channel();
         start(limiter, RATELIMIT_FOREVER, move |answer| sender.send(answer).unwrap());

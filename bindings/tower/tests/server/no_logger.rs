@@ -26,7 +26,8 @@ async fn program() {
     #[cfg(feature = "redis")]
     {
         let url = format!("redis://127.0.0.1:{}", ratelimit_testkit::free_port());
-        let handle = ratelimit_tower::ratelimit_any::Options::new().name("api").address(&url).open_str("9/hour");
+        let options = ratelimit_tower::ratelimit_any::Options::new().deadline(crate::world::DEADLINE);
+        let handle = options.name("api").address(&url).open_str("9/hour");
         assert!(handle.expect("the options are right").check("ada").await.degraded);
     }
 }

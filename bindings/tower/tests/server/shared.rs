@@ -1,6 +1,7 @@
 //! Requests limited by limiters that several processes share.
 #![cfg(feature = "shared")]
 
+use crate::world::DEADLINE;
 use axum::Router;
 use axum::body::Body;
 use axum::routing::get;
@@ -8,7 +9,7 @@ use http::{Request, Response, StatusCode};
 use ratelimit_any::{Handle, Options, SwapStore};
 use ratelimit_core::http::TermsOptions;
 use ratelimit_core::{Config, Hit, Limiter, ManualClock, Policy};
-use ratelimit_shared::{Increment, Shared};
+use ratelimit_shared::{Increment, SharedOptions};
 use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer, SharedLimited, SharedLimiter};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -49,7 +50,7 @@ async fn requests_wait_for_the_answer_of_a_store() {
         }
     });
     let policies = Policy::parse_stack("2/360d").expect("a policy");
-    let limiter = Shared::new(&policies, "test", &store);
+    let limiter = SharedOptions::new().deadline(DEADLINE).open(&policies, "test", &store);
     let mut app = app(Arc::new(limiter.expect("the store counts fixed windows")));
     for expected in [200, 200, 429] {
         let response = ask(&mut app, "/", "ada").await;
@@ -63,7 +64,7 @@ async fn requests_wait_for_the_answer_of_a_store() {
 #[tokio::test]
 async fn an_outer_store_that_only_counts_is_shown_without_a_rollback() -> Result<(), Box<dyn std::error::Error>> {
     let store = Increment::new(|_: Hit| async { Ok::<_, String>(1) });
-    let outer = Shared::new(&Policy::parse_stack("5/360d")?, "test", &store)?;
+    let outer = SharedOptions::new().deadline(DEADLINE).open(&Policy::parse_stack("5/360d")?, "test", &store)?;
     let outer = RateLimitLayer::shared(SharedLimited::new(Arc::new(outer), &TermsOptions::default())?, by_user());
     let inner = RateLimitLayer::new(Limited::new("0/day".parse::<Limiter>()?, &TermsOptions::default())?, by_user());
     let denied = ask(&mut app_with(inner).layer(outer), "/", "ada").await;
@@ -121,7 +122,7 @@ async fn layers_over_a_swap_store_share_costs_and_refunds() {
         rows.extend(is_unchanged.then(|| (key.to_owned(), new.to_owned())));
         Ok::<_, &str>(is_unchanged)
     }));
-    let options = Options::new().name("api").store(store).deadline(Duration::from_secs(60));
+    let options = Options::new().name("api").store(store).deadline(DEADLINE);
     let [mut first, mut second] = [(); 2].map(|()| {
         let layer = RateLimitLayer::from_handle(options.open_str("sliding 3/hour").expect("it opens"), by_user());
         app_with(layer.and_then(|layer| layer.cost(2)).expect("the options are right"))

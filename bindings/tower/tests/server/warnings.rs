@@ -59,7 +59,8 @@ where
 }
 
 fn limited(names: &[&str]) -> Limited {
-    let limiter: Limiter = ["1/hour"].repeat(names.len().max(1)).join(";").parse().expect("the policies are right");
+    let limiter: Limiter =
+        ["sliding 1/hour"].repeat(names.len().max(1)).join(";").parse().expect("the policies are right");
     let names = names.iter().map(|name| (*name).to_owned()).collect();
     Limited::new(limiter, &TermsOptions { names, ..TermsOptions::default() }).expect("the terms are right")
 }

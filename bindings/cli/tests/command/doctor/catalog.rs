@@ -1,6 +1,6 @@
 //! `ratelimit limits`, and `ratelimit key` with what the catalog knows.
 
-use super::run;
+use super::{open, run};
 use ratelimit_any::Handle;
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::Server;
@@ -36,7 +36,7 @@ fn limits(url: &str) -> Vec<Value> {
 }
 
 fn service(url: &str, name: &str, limit: &str) -> Handle {
-    let handle = Handle::open(limit, name, url).unwrap();
+    let handle = open(limit, name, url);
     handle.ready(Duration::from_secs(60)).wait().unwrap();
     handle
 }

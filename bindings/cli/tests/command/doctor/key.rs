@@ -1,7 +1,7 @@
 //! `ratelimit key show` and `list`.
 
-use super::run;
-use ratelimit_any::{Handle, Key, KeyRef};
+use super::{open, run};
+use ratelimit_any::{Key, KeyRef};
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::Server;
 use serde_json::{Value, json};
@@ -22,9 +22,9 @@ fn ok(url: &str, words: &[&str]) -> String {
 }
 
 fn lists_and_shows(url: &str) {
-    let service = Handle::open(LIMIT, "api", url).unwrap();
+    let service = open(LIMIT, "api", url);
     assert!(ok(url, &["list"]).starts_with("api: 0 keys in use, 0 blocked\nThe service may use another"));
-    let _ = Handle::open(LIMIT, "other", url).unwrap().charge("stranger", 500).wait().unwrap();
+    let _ = open(LIMIT, "other", url).charge("stranger", 500).wait().unwrap();
     // Several pages and batches.
     for number in 0..700 {
         assert!(!service.check(format!("light-{number}")).wait().degraded);
@@ -135,7 +135,7 @@ fn a_file_that_no_service_has_open_keeps_its_max_identities() {
 #[ignore = "needs redis"]
 fn a_failed_store_is_an_error_and_never_an_empty_list() {
     let server = Server::start("redis-server", &[]);
-    let _ = Handle::open(LIMIT, "api", &server.url()).unwrap().check("ada").wait();
+    let _ = open(LIMIT, "api", &server.url()).check("ada").wait();
     server.run("ACL SETUSER no-scan on >hidden ~* +@all -scan");
     server.run("ACL SETUSER no-script on >hidden ~* +@all -eval -evalsha");
     for (user, port, cause) in

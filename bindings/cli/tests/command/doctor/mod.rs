@@ -10,11 +10,18 @@ mod key;
 mod leases;
 mod redis;
 
+use ratelimit_any::{Handle, Options};
 use serde_json::Value;
 use std::process::{Command, Output, Stdio};
+use std::time::Duration;
 
 /// Every password in these tests contains it.
 const SECRET: &str = "hidden";
+
+/// Opens the limiter of a service, with a deadline that a busy machine does not reach.
+fn open(limit: &str, name: &str, url: &str) -> Handle {
+    Options::new().name(name).address(url).deadline(Duration::from_secs(60)).open_str(limit).unwrap()
+}
 
 fn command() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ratelimit"));

@@ -1,4 +1,4 @@
-use super::{Report, command, run};
+use super::{Report, command, open, run};
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::{Server, valkey};
 use std::io::{BufRead, BufReader, Write};
@@ -42,7 +42,7 @@ fn a_fit_server_passes_with_one_line_per_check() {
 #[ignore = "needs redis"]
 fn a_calendar_limit_without_an_append_only_file_is_a_warning() {
     let server = redis(&["--save", "3600 1"]);
-    let check = |limit, name| ratelimit_any::Handle::open(limit, name, &server.url()).unwrap().check("ada").wait();
+    let check = |limit, name| open(limit, name, &server.url()).check("ada").wait();
     assert!(check("5/30d", "plain").is_allowed());
     Report::of(&server.url()).expect("calendar", "ok", "no calendar limit");
     assert!(check("5/second; 100/month", "quota").is_allowed());
