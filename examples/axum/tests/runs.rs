@@ -103,8 +103,9 @@ fn the_quick_start_denies_the_sixth_request() {
     assert!(server.ask("GET / HTTP/1.1").contains("\r\nratelimit-policy: \"api\";q=5;w=60\r\n"));
 }
 
+/// The program of the page has the default deadline.
 #[test]
-#[ignore = "needs redis"]
+#[ignore = "burst"]
 fn the_quick_start_keeps_its_counters_in_redis_and_limits_locally_without_it() {
     let redis = redis::Server::start("redis-server", &[]);
     let url = redis.url();

@@ -29,7 +29,9 @@ async fn serve(visitors: &str, cluster: &str, others: &[String]) -> Result<(), B
     let cluster = Cluster::join(config)?;
     // If the cluster fails, this process keeps limiting by itself. The default would allow every request.
     let options = Options::new().name("site").store(Arc::new(cluster.clone())).on_store_error(OnStoreError::Local);
-    let limiter = options.open_str("1000/day")?;
+    // This service prefers an exact limit to a quick response, so requests wait out even a slow leader change.
+    let limiter = options.deadline(Duration::from_secs(30)).open_str("sliding 1000/day")?;
+    limiter.ready(Duration::from_secs(30)).await?;
     let app = Router::new().route("/", get(hello)).with_state(limiter);
 
     // On SIGTERM, finish the requests in flight, then hand the counters over to the remaining processes.

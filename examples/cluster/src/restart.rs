@@ -5,7 +5,7 @@ use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, Command};
@@ -35,6 +35,9 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
         command.env("RATELIMIT_SECRET", "only for this example: 32 bytes or more").spawn()
     };
     let mut services = [start(0)?, start(1)?, start(2)?];
+    for address in visitors {
+        until_listening(address).await?;
+    }
     println!("started three services with a limit of 1000 requests a day for all together");
 
     let (counts, is_over) = (Arc::new(Counts::default()), Arc::new(AtomicBool::new(false)));
@@ -57,11 +60,12 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
         });
     }
     for (number, service) in services.iter_mut().enumerate() {
-        sleep(Duration::from_millis(700)).await;
+        sleep(Duration::from_millis(200)).await;
         let id = service.id().ok_or("a service has stopped")?.to_string();
         Command::new("kill").args(["-s", "TERM", &id]).status().await?;
         service.wait().await?;
         *service = start(number)?;
+        until_listening(&visitors[number]).await?;
         println!("restarted service {}: {} requests allowed", number + 1, counts.allowed.load(Ordering::Relaxed));
     }
     // Continue well past the limit, to show that no extra request is allowed.
@@ -73,6 +77,18 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
     let allowed = counts.allowed.load(Ordering::Relaxed);
     println!("{allowed} requests allowed, {} denied", counts.denied.load(Ordering::Relaxed));
     if allowed == 1_000 { Ok(()) } else { Err("the services did not keep the limit".into()) }
+}
+
+/// Waits until a service accepts requests, which it does once it has joined the cluster.
+async fn until_listening(address: &str) -> io::Result<()> {
+    let began = Instant::now();
+    while let Err(error) = TcpStream::connect(address).await {
+        if began.elapsed() > Duration::from_secs(60) {
+            return Err(error);
+        }
+        sleep(Duration::from_millis(20)).await;
+    }
+    Ok(())
 }
 
 /// Sends a request and returns the response status.
