@@ -74,6 +74,8 @@ fn longest_ms(history: &History<'_>, call: &CallRecord) -> Option<u64> {
         Verb::CheckAll | Verb::ConsumeAll => Some(2 * checks_ms),
         Verb::Clear if history.scenario.store == StoreKind::Connections => None,
         Verb::Clear => Some(10_000),
+        // Without a timeout to run in, the test of the user's functions has a deadline, like the check and the reset.
+        Verb::Ready if history.scenario.store == StoreKind::Swap && call.action.ms == Some(0) => Some(3 * deadline_ms),
         Verb::Ready => Some(call.action.ms? + 2 * deadline_ms),
         _ => Some(deadline_ms),
     }
