@@ -38,8 +38,8 @@ pub(in crate::leases) struct Caller {
     pub(super) waits_from_ms: u64,
     /// Its last attempt, until it reads the response.
     pub(super) attempt: Option<Command>,
-    /// Whether that attempt has reached its deadline after a lost swap.
-    pub(super) is_contended: bool,
+    /// When that attempt reached its deadline after a lost swap.
+    pub(super) contended_ms: Option<u64>,
     /// When it last read a denial of the store.
     pub(super) denied_ms: Option<u64>,
     /// The end of the longest pause after that denial, if it was first in line.
@@ -67,7 +67,7 @@ impl Caller {
             began_ms: now_ms,
             waits_from_ms: if kind.timeout_ms() == 0 { u64::MAX } else { now_ms },
             attempt: None,
-            is_contended: false,
+            contended_ms: None,
             denied_ms: None,
             polls_by_ms: None,
             repeats_from_ms: None,
@@ -92,12 +92,13 @@ impl World {
                         caller.waits_from_ms = caller.waits_from_ms.max(now_ms + round_trip_ms);
                     }
                     caller.attempt = Some(*command);
-                    caller.is_contended = false;
+                    caller.contended_ms = None;
                     caller.polls_by_ms = None;
                 }
                 Event::Read(command, response) if command.purpose == Purpose::Attempt => {
                     process.callers[position].attempt = None;
-                    process.callers[position].is_contended = matches!(response, Err(Failure::Contended(_)));
+                    let is_contended = matches!(response, Err(Failure::Contended(_)));
+                    process.callers[position].contended_ms = is_contended.then_some(now_ms);
                     if let Ok(reply) = response {
                         observe_reply(process, position, *command, *reply, has_ended, now_ms);
                     }

@@ -30,12 +30,17 @@ impl World {
     /// If each process decided alone while they contend, all of them would admit a whole limit.
     fn check_contention(&self, index: usize, position: usize, acquired: &Acquired) {
         let (caller, now_ms) = (&self.processes[index].callers[position], self.clock.now_ms());
+        let Some(contended_ms) = caller.contended_ms else { return };
+        // A later attempt of a waiter is not sent, and so not seen, if a failure has opened the circuit breaker.
+        if now_ms > contended_ms && self.processes[index].trouble.has_failed_since(contended_ms) {
+            return;
+        }
         let is_right = match acquired {
             // A waiter can still get the grant of another one.
             Ok(lease) => !lease.decision().degraded && caller.kind.timeout_ms() > 0,
             Err(denial) => denial.degraded && denial.decided_by == DecidedBy::Nobody,
         };
-        assert!(is_right || !caller.is_contended, "a contended call is not denied at {now_ms}");
+        assert!(is_right, "a contended call is not denied at {now_ms}");
     }
 
     /// Returns whether the ledger of a process has room under a limit.
