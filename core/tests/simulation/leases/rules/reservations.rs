@@ -144,8 +144,10 @@ fn check_reservation_in_store(
     now_ms: u64,
 ) {
     let is_busy = matches!(response, Some(Err(Failure::Busy(_))));
+    // Other writers of the key can win every swap against a process that has no fault of its own.
+    let is_contended = matches!(response, Some(Err(Failure::Contended(_)))) && now_ms >= call.began_ms + DEADLINE_MS;
     let reply = response.and_then(Result::ok);
-    let may_fail = call.began_ms < process.trouble.in_doubt.end || process.is_probing(now_ms);
+    let may_fail = call.began_ms < process.trouble.in_doubt.end || process.is_probing(now_ms) || is_contended;
     assert!(reply.is_some() || may_fail, "a reservation call fails beside a healthy store at {now_ms}");
     match (outcome, reply) {
         (Outcome::Released { is_confirmed }, _) => assert_eq!(*is_confirmed, reply.is_some(), "a release at {now_ms}"),
