@@ -101,7 +101,7 @@ fn seeded_runs_keep_the_limit_and_lose_no_place() {
 
 #[test]
 fn seeded_runs_keep_the_rules_in_the_swap_store() {
-    // In these, a process without a fault loses swaps until the deadline of a release.
-    let regressions = [810_034, 810_908, 810_975];
+    // In these a call loses swaps until its deadline, without a fault of its process or just before an outage.
+    let regressions = [810_034, 810_908, 810_975, 1_584, 4_204, 4_390, 4_944, 5_145];
     seeds::run((0..sample(100)).chain(regressions), |seed| simulate(new_swap_world(seed)));
 }
