@@ -48,6 +48,20 @@ pub(crate) struct Joined {
     pub(crate) rest: Vec<u8>,
 }
 
+/// The addresses that have to be dialled now.
+pub(crate) struct Dials {
+    pub(crate) addresses: Vec<SocketAddr>,
+    /// Set if they are a discovery round. Report its end with [`Hub::searched`].
+    pub(crate) search: Option<Search>,
+    /// The time until the next address is due.
+    pub(crate) next: Option<Duration>,
+}
+
+/// A discovery round in progress.
+pub(crate) struct Search {
+    earlier_pauses: u64,
+}
+
 impl Hub {
     pub(crate) fn new(id: NodeId, cluster: &str, max_identities: u64, health: Arc<Health>) -> Hub {
         let (search, freed, earlier) = (Notify::new(), Notify::new(), Notify::new());
@@ -145,14 +159,14 @@ impl Hub {
         })
     }
 
-    /// Returns whether a discovery round is due. Report its end with `searched`.
-    pub(crate) fn take_search(&self) -> bool {
-        std::mem::take(&mut lock(&self.state).searches)
-    }
-
-    /// Every address was tried once.
-    pub(crate) fn searched(&self) {
-        self.enter(|state, now| state.step(Input::Searched, now));
+    /// Ends a discovery round. One from before a pause does not count: it may have timed out with replies unread, and
+    /// this process would then lead beside the real leader.
+    pub(crate) fn searched(&self, search: Search) {
+        self.enter(|state, now| {
+            if search.earlier_pauses == state.pauses {
+                state.step(Input::Searched, now);
+            }
+        });
     }
 
     /// Stops accepting calls. `left` changes once another process has the book.
@@ -197,12 +211,13 @@ impl Hub {
         self.enter(|state, now| state.targets.configure(addresses, now.mono_ms));
     }
 
-    /// Takes the addresses that have to be dialled, and returns the time until the next one has to be.
-    pub(crate) fn due(&self) -> (Vec<SocketAddr>, Option<Duration>) {
+    /// Takes the addresses that have to be dialled.
+    pub(crate) fn due(&self) -> Dials {
         self.enter(|state, now| {
             let (me, routes) = (self.id, &state.routes);
-            let (due, next) = state.targets.due(now.mono_ms, |id| id == me || routes.is_connected(id));
-            (due, next.map(|next| Duration::from_millis(next - now.mono_ms)))
+            let (addresses, next) = state.targets.due(now.mono_ms, |id| id == me || routes.is_connected(id));
+            let search = std::mem::take(&mut state.searches).then_some(Search { earlier_pauses: state.pauses });
+            Dials { addresses, search, next: next.map(|next| Duration::from_millis(next - now.mono_ms)) }
         })
     }
 
@@ -307,5 +322,35 @@ impl Hub {
         if has_links {
             self.search.notify_one();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Arc, Duration, Hub, NodeId};
+    use crate::node::PAUSE_MS;
+
+    #[test]
+    fn a_pause_replaces_the_discovery_round_in_progress() {
+        let hub = Hub::new(NodeId { started_ms: 1, random: 1 }, "test", 1, Arc::default());
+        let addresses = ["127.0.0.1:1".parse().unwrap()];
+        hub.configure(&addresses);
+        let interrupted = hub.due().search.unwrap();
+        std::thread::sleep(Duration::from_millis(PAUSE_MS + 50));
+        let dials = hub.due();
+        assert_eq!((&dials.addresses[..], dials.search.is_some()), (&addresses[..], true));
+        hub.searched(interrupted);
+        assert_eq!(hub.view().leader, None);
+
+        // A busy machine can add further pauses, each with a round of its own.
+        let mut next = dials.search;
+        while let Some(search) = next {
+            hub.searched(search);
+            if hub.view().leader == Some(hub.id) {
+                return;
+            }
+            next = hub.due().search;
+        }
+        panic!("the process does not lead after its last round");
     }
 }

@@ -3,7 +3,7 @@
 use crate::net::connection::lock;
 use crate::net::fork::NotInherited;
 use crate::net::frame::{Damaged, Frame};
-use crate::net::hub::{Hub, Joined};
+use crate::net::hub::{Dials, Hub, Joined, Search};
 use crate::net::introduction::{CALENDARS, CLOCKS, HANDOVER, HandshakeError, Introduction, QUOTAS, SLICES, introduce};
 use crate::net::roster::Roster;
 use crate::net::tls::{Role, Tls};
@@ -200,16 +200,15 @@ impl Service {
                 self.hub.configure(&found);
                 resolve_at = Instant::now() + if all { RESOLVE } else { RESOLVE_SOON };
             }
-            let is_search = self.hub.take_search();
-            let (due, next) = self.hub.due();
+            let Dials { addresses, search, next } = self.hub.due();
             // Each dial has a sender. When all are dropped, the receiver ends.
             let (dialling, ended) = mpsc::channel(1);
-            for address in due {
+            for address in addresses {
                 self.spawn(self.clone().dial(address, dialling.clone()));
             }
             drop(dialling);
-            if is_search {
-                self.spawn(self.clone().end_search(ended));
+            if let Some(search) = search {
+                self.spawn(self.clone().end_search(search, ended));
             }
             let until_resolve = resolve_at.saturating_duration_since(Instant::now());
             let wait = next.map_or(until_resolve, |next| next.min(until_resolve));
@@ -218,12 +217,12 @@ impl Service {
     }
 
     /// Tells the node that discovery is complete. A slow dial continues in the background.
-    async fn end_search(self: Arc<Self>, mut ended: mpsc::Receiver<()>) {
+    async fn end_search(self: Arc<Self>, search: Search, mut ended: mpsc::Receiver<()>) {
         let _ = timeout(SEARCH, ended.recv()).await;
         if self.settings.can_be_listed {
             sleep(TO_BE_FOUND.saturating_sub(self.start.elapsed())).await;
         }
-        self.hub.searched();
+        self.hub.searched(search);
     }
 
     /// Returns the addresses of all names, and whether each name has one.

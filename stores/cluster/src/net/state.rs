@@ -34,6 +34,8 @@ pub(super) struct State {
     pub(super) clock: Clock,
     /// Whether discovery has to run before the node can lead.
     pub(super) searches: bool,
+    /// How often this process was paused.
+    pub(super) pauses: u64,
     /// Connections that got frames in this step.
     pub(super) written: Vec<Arc<Connection>>,
     pub(super) has_left: bool,
@@ -66,6 +68,7 @@ impl State {
             tick_ms: 0,
             clock,
             searches: true,
+            pauses: 0,
             written: Vec::new(),
             has_left: false,
         }
@@ -84,6 +87,9 @@ impl State {
             self.detach(id, now);
         }
         self.targets.start_again(now.mono_ms);
+        self.pauses += 1;
+        // The node asks for a discovery round now, so that the round includes the dials that have just become due.
+        self.step(Input::Tick, now);
     }
 
     pub(super) fn tick(&mut self, now: Now) {
