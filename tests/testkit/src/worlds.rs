@@ -64,6 +64,8 @@ fn start(what: &str, seed: u64, count: usize) -> Result<Child> {
     Command::new(&python)
         .arg(&generate)
         .args([what, &seed.to_string(), &count.to_string()])
+        // Without a buffer, Python drops the rest of a write that a pause has interrupted.
+        .env_remove("PYTHONUNBUFFERED")
         .stdout(Stdio::piped())
         .spawn()
         .map_err(|error| Error::new(error.kind(), format!("{}: {error}", python.display())))
