@@ -43,7 +43,7 @@ jobs:
         run: |
           first=$SRANDOM
           make --keep-going simulate simulate-cluster test-peers-python test-peers-javascript \
-            SIMULATIONS="$first..$((first + 1000))" ARGS="--first $first"
+            SEEDS=5000 SIMULATIONS="$first..$((first + 1000))" ARGS="--first $first"
       - if: failure()
         uses: actions/upload-artifact@v7
         with: { name: logs-seeds, path: target/logs }
