@@ -59,7 +59,7 @@ pub(crate) struct Dials {
 
 /// A discovery round in progress.
 pub(crate) struct Search {
-    earlier_pauses: u64,
+    is_first: bool,
 }
 
 impl Hub {
@@ -159,11 +159,14 @@ impl Hub {
         })
     }
 
-    /// Ends a discovery round. One from before a pause does not count: it may have timed out with replies unread, and
-    /// this process would then lead beside the real leader.
+    /// Ends a discovery round.
+    ///
+    /// The first one does not count if a pause has interrupted it: it may have timed out with the leader's reply unread.
+    /// Later ones always count, because otherwise frequent pauses could keep the process from ever leading.
     pub(crate) fn searched(&self, search: Search) {
         self.enter(|state, now| {
-            if search.earlier_pauses == state.pauses {
+            let is_void = search.is_first && state.was_paused;
+            if !is_void {
                 state.step(Input::Searched, now);
             }
         });
@@ -216,7 +219,7 @@ impl Hub {
         self.enter(|state, now| {
             let (me, routes) = (self.id, &state.routes);
             let (addresses, next) = state.targets.due(now.mono_ms, |id| id == me || routes.is_connected(id));
-            let search = std::mem::take(&mut state.searches).then_some(Search { earlier_pauses: state.pauses });
+            let search = std::mem::take(&mut state.searches).then_some(Search { is_first: !state.was_paused });
             Dials { addresses, search, next: next.map(|next| Duration::from_millis(next - now.mono_ms)) }
         })
     }
@@ -327,30 +330,23 @@ impl Hub {
 
 #[cfg(test)]
 mod tests {
-    use super::{Arc, Duration, Hub, NodeId};
+    use super::{Arc, Duration, Hub, NodeId, Search};
     use crate::node::PAUSE_MS;
 
     #[test]
-    fn a_pause_replaces_the_discovery_round_in_progress() {
+    fn a_pause_voids_only_the_first_discovery_round() {
+        let pause = || std::thread::sleep(Duration::from_millis(PAUSE_MS + 50));
         let hub = Hub::new(NodeId { started_ms: 1, random: 1 }, "test", 1, Arc::default());
         let addresses = ["127.0.0.1:1".parse().unwrap()];
         hub.configure(&addresses);
-        let interrupted = hub.due().search.unwrap();
-        std::thread::sleep(Duration::from_millis(PAUSE_MS + 50));
-        let dials = hub.due();
-        assert_eq!((&dials.addresses[..], dials.search.is_some()), (&addresses[..], true));
-        hub.searched(interrupted);
+        assert!(hub.due().search.is_some());
+        pause();
+        let second = hub.due();
+        assert_eq!(second.addresses, addresses);
+        hub.searched(Search { is_first: true });
         assert_eq!(hub.view().leader, None);
-
-        // A busy machine can add further pauses, each with a round of its own.
-        let mut next = dials.search;
-        while let Some(search) = next {
-            hub.searched(search);
-            if hub.view().leader == Some(hub.id) {
-                return;
-            }
-            next = hub.due().search;
-        }
-        panic!("the process does not lead after its last round");
+        pause();
+        hub.searched(second.search.unwrap());
+        assert_eq!(hub.view().leader, Some(hub.id));
     }
 }

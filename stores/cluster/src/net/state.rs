@@ -34,8 +34,8 @@ pub(super) struct State {
     pub(super) clock: Clock,
     /// Whether discovery has to run before the node can lead.
     pub(super) searches: bool,
-    /// How often this process was paused.
-    pub(super) pauses: u64,
+    /// Whether this process was ever paused.
+    pub(super) was_paused: bool,
     /// Connections that got frames in this step.
     pub(super) written: Vec<Arc<Connection>>,
     pub(super) has_left: bool,
@@ -68,7 +68,7 @@ impl State {
             tick_ms: 0,
             clock,
             searches: true,
-            pauses: 0,
+            was_paused: false,
             written: Vec::new(),
             has_left: false,
         }
@@ -86,9 +86,7 @@ impl State {
         for id in ids {
             self.detach(id, now);
         }
-        self.targets.start_again(now.mono_ms);
-        self.pauses += 1;
-        // The node asks for a discovery round now, so that the round includes the dials that have just become due.
+        // The node notices the pause too, and asks for a discovery round.
         self.step(Input::Tick, now);
     }
 
@@ -112,7 +110,11 @@ impl State {
             match output {
                 Output::Send(to, message) => self.send(to, message),
                 Output::Reply(call, reply) => self.calls.reply(call, reply),
-                Output::Search => self.searches = true,
+                Output::Search => {
+                    self.targets.start_again(now.mono_ms);
+                    self.searches = true;
+                    self.was_paused = true;
+                }
                 Output::Left => self.has_left = true,
             }
         }
