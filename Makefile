@@ -140,16 +140,16 @@ test-wasi: ## The CLI compiled to WebAssembly
 test-c-memory: ## The C programs with clang, sanitizers and valgrind
 test-no-std: ## The core crate without the standard library
 test-loom: ## Every interleaving of two threads in the key table, with loom
-test-cluster: ## The cluster example: a rolling restart of real servers
 test-deploys: ## The stores while their clocks jump or the process is frozen, and the runbook
 test-leases: ## Python, Node.js and C workers share a concurrency limit, while some are killed
 test-databases: ## The examples of your own database, on SQLite, MariaDB and Memcached
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
-test-burst: ## The default deadline under bursts and delays. These four run last, and need an idle machine
+test-burst: ## The default deadline under bursts and delays. These five run last, and need an idle machine
 test-burst-rust: ## In Rust, with every store
 test-burst-python: ## In Python
 test-burst-javascript: ## In JavaScript
 test-burst-deploys: ## In processes that are frozen, or whose clocks jump
+test-cluster: ## The cluster example: a rolling restart of real servers
 
 ##@ Other systems, tested on x86-64 Linux before a release
 

@@ -180,7 +180,6 @@ REST = {
         for program in *.py; do "$BIN/python" $program; done""",
         "build-wheel build-venv-all build-linters",
     ),
-    "test-cluster": Step('"$RATELIMIT_BUILT/example-cluster"', "build-examples"),
     "test-deploys": Step(
         unittest("tests/deploys", python="$BIN/python"),
         "build-wheel",
@@ -264,6 +263,7 @@ BURST = {
         linux_only=True,
         runs_alone=True,
     ),
+    "test-cluster": Step('"$RATELIMIT_BUILT/example-cluster"', "build-examples", runs_alone=True),
 }
 REST |= BURST
 

@@ -36,7 +36,7 @@ jobs:
         with: { node-version: "20" }
       - run: make tools FOR="$TESTS"
       - run: |
-          export RATELIMIT_SEED=$SRANDOM PROPTEST_RNG_SEED=$SRANDOM
+          export SEEDS=200 RATELIMIT_SEED=$SRANDOM PROPTEST_RNG_SEED=$SRANDOM
           echo "RATELIMIT_SEED=$RATELIMIT_SEED PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED"
           xargs python3 scripts/run.py <<<"$TESTS"
       - if: ${{ !cancelled() }}

@@ -9,9 +9,10 @@ import threading
 import time
 
 from serverless import CHECK, WithPostgres, WithRedis
+from test_idle_connections import Idle
 
 
-class Freezes:
+class Freezes(Idle):
     opens_with = "ratelimit.shared"
     thaws_in_outage = 1
 

@@ -29,8 +29,7 @@ async fn serve(visitors: &str, cluster: &str, others: &[String]) -> Result<(), B
     let cluster = Cluster::join(config)?;
     // If the cluster fails, this process keeps limiting by itself. The default would allow every request.
     let options = Options::new().name("site").store(Arc::new(cluster.clone())).on_store_error(OnStoreError::Local);
-    // This service prefers an exact limit to a quick response, so requests wait out even a slow leader change.
-    let limiter = options.deadline(Duration::from_secs(30)).open_str("sliding 1000/day")?;
+    let limiter = options.open_str("sliding 1000/day")?;
     limiter.ready(Duration::from_secs(30)).await?;
     let app = Router::new().route("/", get(hello)).with_state(limiter);
 

@@ -100,7 +100,7 @@ for (const [build, api] of builds) {
     ["is not connected", (args) => createClient({ url }).sendCommand(args), /client is closed/],
     ["throws at once", (args) => nodeRedis.call(...args), /not a function/],
     ["returns nothing", () => {}, /undefined/],
-    ["never answers", () => new Promise(() => {}), /20 ms/, { deadlineMs: 20 }],
+    ["never answers", () => new Promise(() => {}), /1000 ms/, { deadlineMs: undefined }],
   ]) {
     test(`${build}: a client that ${fault} is a failed store, and a warning says why`, async () => {
       const warnings = [];

@@ -20,3 +20,19 @@ export function table(pause = () => {}) {
   };
   return { rows, calls, functions };
 }
+
+/** Returns functions that lose each swap to another process, until `state.isContended` is unset. */
+export function contended() {
+  const { load, swap } = table().functions;
+  const state = { isContended: true, losses: 0 };
+  const functions = {
+    // An empty record and a missing key both read as empty, so the value changes without counting anything.
+    load: (key) => (state.isContended ? [null, "00"][state.losses % 2] : load(key)),
+    async swap(...args) {
+      // The first loss comes before any timer, so no deadline can precede it.
+      if (state.losses++ > 0) await new Promise(setImmediate);
+      return !state.isContended && swap(...args);
+    },
+  };
+  return { state, functions };
+}

@@ -4,6 +4,7 @@ import asyncio
 import functools
 import json
 import re
+import signal
 import subprocess
 import sys
 from collections import ChainMap
@@ -85,13 +86,21 @@ def test_an_application_allows_its_limit(load: Load, name: str, app: str, method
     assert passed(load(name)[app], url, method, allowed + 2) == allowed
 
 
-def test_the_quick_start(load: Load, own_redis: Redis) -> None:
+@pytest.fixture(params=["dead", pytest.param("hung", marks=pytest.mark.burst)])
+def outage(request: pytest.FixtureRequest, own_redis: Redis) -> Callable[[], None]:
+    """Returns a function that makes the test's Redis fail."""
+    if request.param == "dead":
+        return own_redis.kill
+    return lambda: own_redis.process.send_signal(signal.SIGSTOP)
+
+
+def test_the_quick_start(load: Load, own_redis: Redis, outage: Callable[[], None]) -> None:
     assert [passed(load(QUICK_START, blocks=1)["app"]) for _ in range(2)] == [5, 5]
     apps = [load(QUICK_START, redis_url=own_redis.url)["app"] for _ in range(2)]
     for app in apps:
         app.user_middleware.pop()  # The page says to replace the first one.
     assert [passed(app, peer="192.0.2.50") for app in apps] == [5, 0]
-    own_redis.kill()
+    outage()
     assert [passed(apps[0], peer=peer) for peer in ("192.0.2.50", "192.0.2.51")] == [0, 5]
 
 
@@ -207,13 +216,13 @@ def log_in(app: Any, url: str, forwarded_for: str, passwords: list[str], usernam
 RIGHT, WRONG = ["correct horse"], ["guess"]
 
 
-def test_a_login_behind_a_load_balancer(load: Load, own_redis: Redis) -> None:
+def test_a_login_behind_a_load_balancer(load: Load, own_redis: Redis, outage: Callable[[], None]) -> None:
     app, other_worker = (load(LOGIN, redis_url=own_redis.url, blocks=1)["app"] for _ in range(2))
     expected = [200] * 6 + [401] * 5 + [429]
     assert log_in(app, "/login", "203.0.113.1", RIGHT * 6 + WRONG * 6) == expected
     assert log_in(other_worker, "/login", "192.0.2.1, 203.0.113.1", RIGHT) == [429]
     assert log_in(app, "/login", "203.0.113.2", WRONG * 3) == [401] * 3
-    own_redis.kill()
+    outage()
     assert log_in(app, "/login", "203.0.113.2", RIGHT * 6 + WRONG * 6) == expected
     assert log_in(app, "/login", "203.0.113.1", RIGHT) == [429]
 

@@ -4,30 +4,14 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { builds } from "../../support/concurrency-builds.mjs";
 import { until } from "../../support/programs.mjs";
-import { table } from "../../support/swap-table.mjs";
+import { contended, table } from "../../support/swap-table.mjs";
 import { deadlineMs } from "../../support/time.mjs";
 
 const never = () => new Promise(() => {});
 const down = () => Promise.reject(new Error("pool exhausted"));
 const outcome = ({ allowed, degraded, decidedBy }) => [allowed, degraded && decidedBy];
 
-/** Returns functions that lose each swap to another process, until `state.isContended` is unset. */
-function contended() {
-  const { load, swap } = table().functions;
-  const state = { isContended: true, losses: 0 };
-  const functions = {
-    // An empty record and a missing key both read as empty, so the value changes without counting anything.
-    load: (key) => (state.isContended ? [null, "00"][state.losses % 2] : load(key)),
-    async swap(...args) {
-      // The first loss comes before any timer, so no deadline can precede it.
-      if (state.losses++ > 0) await turn();
-      return !state.isContended && swap(...args);
-    },
-  };
-  return { state, functions };
-}
-
-for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
+for (const [build, { onWarning, shared, swapStore }] of builds) {
   /** Opens a limiter with a store of its own, and collects the warnings from then on. `patient` has the long deadline. */
   function open(functions, more) {
     const warnings = [];
@@ -60,34 +44,6 @@ for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
       assert.deepEqual(outcome(await patient.check("ada")), [true, undefined]);
     });
   }
-
-  test(`${build}: an acquire that loses swaps until its deadline is denied`, async () => {
-    async function acquire() {
-      const { state, functions } = contended();
-      const jobs = concurrency(1, { name: "jobs", store: swapStore(functions), deadlineMs: 100 });
-      const result = await jobs.hold("ada").catch((error) => error);
-      state.isContended = false;
-      return { result, swaps: state.losses };
-    }
-    // As above, only a second swap shows that there was contention before the deadline.
-    const { result } = await until(acquire, ({ swaps }) => swaps > 1);
-    assert.equal(result.name, "RateLimited");
-  });
-
-  test(`${build}: under contention a charge counts locally, and consume waits`, async () => {
-    async function contend() {
-      const { state, functions } = contended();
-      const { limiter, warnings } = open(functions, { deadlineMs: 100 });
-      const waited = limiter.consume("ada", { timeoutMs: 120_000 });
-      const charged = await limiter.charge("ada", 1);
-      state.isContended = false;
-      return { charged, waited: await waited, warnings };
-    }
-    // A stall can cause a timeout without a lost swap. That is no contention, and has its own test.
-    const { charged, waited } = await until(contend, ({ warnings }) => !warnings.join().includes("no answer after"));
-    assert.deepEqual(outcome(charged), [true, "local"]);
-    assert.deepEqual(outcome(waited), [true, undefined]);
-  });
 
   for (const [title, broken, warning] of [
     ["load rejects", { load: down }, /pool exhausted/],
