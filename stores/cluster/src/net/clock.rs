@@ -24,6 +24,14 @@ impl Clock {
         (Now { unix_ms: wall_clock_ms(), mono_ms: self.last_ms }, (elapsed_ms >= PAUSE_MS).then_some(elapsed_ms))
     }
 
+    /// Continues with a clock that is at 0.
+    #[cfg(test)]
+    pub(crate) fn replace_source(&mut self, manual: &ratelimit_core::ManualClock) {
+        manual.advance(self.last_ms).unwrap();
+        self.monotonic = manual.clone().into();
+        self.start_ms = 0;
+    }
+
     /// Returns the monotonic time of the last reading.
     pub(crate) fn last_ms(&self) -> u64 {
         self.last_ms

@@ -23,6 +23,8 @@ use tokio::sync::{Notify, oneshot, watch};
 const RACE_MS: u64 = 3_000;
 /// With more calls in flight, their frames are batched.
 const FEW_CALLS: usize = 3;
+/// How long discovery waits for an unresponsive process.
+pub(crate) const SEARCH: Duration = Duration::from_millis(1_500);
 
 pub(crate) struct Hub {
     pub(crate) id: NodeId,
@@ -59,7 +61,8 @@ pub(crate) struct Dials {
 
 /// A discovery round in progress.
 pub(crate) struct Search {
-    is_first: bool,
+    /// [`State::paused_ms`] when it began.
+    paused_ms: u64,
 }
 
 impl Hub {
@@ -161,12 +164,13 @@ impl Hub {
 
     /// Ends a discovery round.
     ///
-    /// The first one does not count if a pause has interrupted it: it may have timed out with the leader's reply unread.
-    /// Later ones always count, because otherwise frequent pauses could keep the process from ever leading.
+    /// A round that a pause has interrupted may have timed out with the leader's reply unread, so a new process waits for
+    /// the next one. Once it has run for a whole round in all, each round counts, or frequent pauses could keep it from leading.
     pub(crate) fn searched(&self, search: Search) {
         self.enter(|state, now| {
-            let is_void = search.is_first && state.was_paused;
-            if !is_void {
+            let was_interrupted = search.paused_ms != state.paused_ms;
+            let running_time = Duration::from_millis(now.mono_ms - state.paused_ms);
+            if !was_interrupted || running_time >= SEARCH {
                 state.step(Input::Searched, now);
             }
         });
@@ -217,9 +221,12 @@ impl Hub {
     /// Takes the addresses that have to be dialled.
     pub(crate) fn due(&self) -> Dials {
         self.enter(|state, now| {
+            let search = std::mem::take(&mut state.searches).then_some(Search { paused_ms: state.paused_ms });
+            if search.is_some() {
+                state.targets.start_again(now.mono_ms);
+            }
             let (me, routes) = (self.id, &state.routes);
             let (addresses, next) = state.targets.due(now.mono_ms, |id| id == me || routes.is_connected(id));
-            let search = std::mem::take(&mut state.searches).then_some(Search { is_first: !state.was_paused });
             Dials { addresses, search, next: next.map(|next| Duration::from_millis(next - now.mono_ms)) }
         })
     }
@@ -330,23 +337,43 @@ impl Hub {
 
 #[cfg(test)]
 mod tests {
-    use super::{Arc, Duration, Hub, NodeId, Search};
-    use crate::node::PAUSE_MS;
+    use super::{Arc, Hub, NodeId, SocketAddr, lock};
+    use ratelimit_core::ManualClock;
+
+    fn joining() -> (Hub, ManualClock, SocketAddr) {
+        let hub = Hub::new(NodeId { started_ms: 1, random: 1 }, "test", 1, Arc::default());
+        let (clock, address) = (ManualClock::new(0).unwrap(), "127.0.0.1:1".parse().unwrap());
+        lock(&hub.state).clock.replace_source(&clock);
+        hub.configure(&[address]);
+        (hub, clock, address)
+    }
 
     #[test]
-    fn a_pause_voids_only_the_first_discovery_round() {
-        let pause = || std::thread::sleep(Duration::from_millis(PAUSE_MS + 50));
-        let hub = Hub::new(NodeId { started_ms: 1, random: 1 }, "test", 1, Arc::default());
-        let addresses = ["127.0.0.1:1".parse().unwrap()];
-        hub.configure(&addresses);
-        assert!(hub.due().search.is_some());
-        pause();
-        let second = hub.due();
-        assert_eq!(second.addresses, addresses);
-        hub.searched(Search { is_first: true });
-        assert_eq!(hub.view().leader, None);
-        pause();
-        hub.searched(second.search.unwrap());
+    fn a_new_process_leads_only_after_a_round_without_a_pause() {
+        let (hub, clock, address) = joining();
+        for pause_ms in [1_600, 2_300, 60_000] {
+            let round = hub.due();
+            assert_eq!(round.addresses, [address]);
+            clock.advance(pause_ms).unwrap();
+            hub.dialled(address, None, false);
+            hub.searched(round.search.unwrap());
+            assert_eq!(hub.view().leader, None);
+        }
+        hub.searched(hub.due().search.unwrap());
         assert_eq!(hub.view().leader, Some(hub.id));
+    }
+
+    #[test]
+    fn frequent_pauses_do_not_keep_a_process_from_leading() {
+        let (hub, clock, _) = joining();
+        let leads = [400; 4].map(|running_ms| {
+            let round = hub.due();
+            clock.advance(running_ms).unwrap();
+            hub.tick();
+            clock.advance(1_100).unwrap();
+            hub.searched(round.search.unwrap());
+            hub.view().leader.is_some()
+        });
+        assert_eq!(leads, [false, false, false, true]);
     }
 }

@@ -3,7 +3,7 @@
 use crate::net::connection::lock;
 use crate::net::fork::NotInherited;
 use crate::net::frame::{Damaged, Frame};
-use crate::net::hub::{Dials, Hub, Joined, Search};
+use crate::net::hub::{Dials, Hub, Joined, SEARCH, Search};
 use crate::net::introduction::{CALENDARS, CLOCKS, HANDOVER, HandshakeError, Introduction, QUOTAS, SLICES, introduce};
 use crate::net::roster::Roster;
 use crate::net::tls::{Role, Tls};
@@ -29,8 +29,6 @@ const RESOLVE_SOON: Duration = Duration::from_secs(5);
 const RELAY_AFTER: Duration = Duration::from_millis(300);
 /// The timeout of a dial.
 const DIAL: Duration = Duration::from_secs(3);
-/// How long initial discovery waits for an unresponsive process.
-const SEARCH: Duration = Duration::from_millis(1_500);
 /// The minimum duration of initial discovery, so that peers that list this process, but are not on its list, can find
 /// it.
 const TO_BE_FOUND: Duration = Duration::from_millis(500);

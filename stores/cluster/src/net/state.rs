@@ -34,8 +34,8 @@ pub(super) struct State {
     pub(super) clock: Clock,
     /// Whether discovery has to run before the node can lead.
     pub(super) searches: bool,
-    /// Whether this process was ever paused.
-    pub(super) was_paused: bool,
+    /// The total length of this process's pauses.
+    pub(super) paused_ms: u64,
     /// Connections that got frames in this step.
     pub(super) written: Vec<Arc<Connection>>,
     pub(super) has_left: bool,
@@ -68,7 +68,7 @@ impl State {
             tick_ms: 0,
             clock,
             searches: true,
-            was_paused: false,
+            paused_ms: 0,
             written: Vec::new(),
             has_left: false,
         }
@@ -80,6 +80,7 @@ impl State {
 
     /// Recovers from a pause. Peers have closed their connections or will, and may have been replaced.
     pub(super) fn start_again(&mut self, pause_ms: u64, now: Now) {
+        self.paused_ms += pause_ms;
         // Timeouts that expired during the pause must not count against the peers.
         self.members.delay(pause_ms);
         let ids: Vec<NodeId> = self.attached.keys().copied().collect();
@@ -110,11 +111,7 @@ impl State {
             match output {
                 Output::Send(to, message) => self.send(to, message),
                 Output::Reply(call, reply) => self.calls.reply(call, reply),
-                Output::Search => {
-                    self.targets.start_again(now.mono_ms);
-                    self.searches = true;
-                    self.was_paused = true;
-                }
+                Output::Search => self.searches = true,
                 Output::Left => self.has_left = true,
             }
         }
