@@ -66,10 +66,12 @@ fn usage_of_a_paused_or_dead_server_is_an_error() {
 }
 
 fn usage_of_a_store_that_replies_too_late_is_an_error(kind: Kind) {
-    let store = Store::start_away(kind, 100);
+    let store = Store::start(kind);
     store.open("1/day");
     let handle = crate::store::open(&store.options().deadline(Duration::from_millis(20)), "5/month");
+    store.signal("-STOP");
     let usage = handle.usage("ada").wait();
+    store.signal("-CONT");
     assert!(matches!(usage, Err(CallError::NotReady(_))), "{usage:?}");
 }
 for_stores!(usage_of_a_store_that_replies_too_late_is_an_error: redis, cluster, postgres, pgbouncer);
