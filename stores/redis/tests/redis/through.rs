@@ -94,8 +94,9 @@ async fn a_server_that_cannot_write_to_its_disk_is_exhausted_for_either_client()
     let directory = server.run("CONFIG GET dir").lines().find(|line| line.starts_with('/')).unwrap().to_owned();
     std::fs::create_dir(format!("{directory}/dump.rdb")).unwrap();
     server.run("CONFIG SET save \"3600 1\"");
-    server.run("BGSAVE");
     let backend = TextClient::new([&server]).open("login", "bucket 1000000/day");
+    // The last `run`, whose `PING` the server rejects after a failed snapshot.
+    server.run("BGSAVE");
     until("the snapshot has failed", async || take(&backend, "ada").await.is_err()).await;
     let failure = take(&backend, "ada").await.unwrap_err();
     assert!(matches!(&failure, Failure::Exhausted(text) if text.contains("RDB snapshots")), "{failure:?}");
