@@ -39,7 +39,8 @@ pub struct FunctionStore<I> {
 
 impl<I: Incrementer> Backend for FunctionStore<I> {
     fn profile(&self) -> Profile {
-        Profile::new(Capabilities::OnlyCounts, Transport::Shards(1))
+        // The function can fail for a single key, such as one that is too long for its column.
+        Profile::new(Capabilities::OnlyCounts, Transport::UnknownShards)
     }
 
     fn describe(&self) -> String {

@@ -187,6 +187,15 @@ def test_a_store_that_fails_does_what_on_store_error_says(caplog: pytest.LogCapt
     assert "so calls are allowed: ConnectionError: the database is gone" in caplog.text
 
 
+def test_a_key_that_keeps_failing_leaves_other_keys_limited() -> None:
+    counts = Counts()
+    limiter = shared(lambda key, *rest: broken() if key == "login:eve" else counts.increment(key, *rest))
+    for expected in True, True, True, False:
+        assert all(limiter.allow("eve") for _ in range(10))
+        decision = limiter.check("ada")
+        assert (decision.allowed, decision.degraded) == (expected, False)
+
+
 @pytest.mark.parametrize("junk", [None, "3", True, 0, -1, 1.5, 2**64])
 def test_a_count_that_is_none_is_a_failure(junk: Any, caplog: pytest.LogCaptureFixture) -> None:
     assert shared(lambda *hit: junk).check("ada").degraded

@@ -31,7 +31,7 @@ impl Backend for Custom {
     fn profile(&self) -> Profile {
         let capabilities = if self.counts.only_counts() { Capabilities::OnlyCounts } else { Capabilities::Remote };
         let is_applied = self.counts.as_apply().is_some();
-        let transport = if is_applied { Transport::Connections } else { Transport::Shards(1) };
+        let transport = if is_applied { Transport::Connections } else { Transport::UnknownShards };
         Profile { has_quotas: is_applied, has_usage: false, ..Profile::new(capabilities, transport) }
     }
 

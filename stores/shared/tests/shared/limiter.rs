@@ -106,6 +106,21 @@ async fn a_shared_limiter_has_the_verbs_of_a_limiter() {
     assert_eq!((limiter.stats().allowed, limiter.stats().denied), (2, 0));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_key_that_keeps_failing_leaves_other_keys_limited() {
+    let store = Memory::default();
+    let limiter = limiter(&store, SharedOptions::new());
+    for expected in [true, true, true, false] {
+        store.0.fails.store(1, Ordering::Relaxed);
+        for _ in 0..10 {
+            assert!(limiter.check("eve").await.is_allowed());
+        }
+        store.0.fails.store(0, Ordering::Relaxed);
+        let decision = limiter.check("ada").await;
+        assert_eq!((decision.is_allowed(), decision.degraded), (expected, false));
+    }
+}
+
 #[test]
 fn a_custom_store_is_rejected_for_calendars_and_steps_but_a_function_is_not() {
     let open = |text, store: &dyn Store| Shared::new(&Policy::parse_stack(text).expect("a policy"), "test", store);
