@@ -45,7 +45,7 @@ impl Backend for SimulatedStore {
         };
         let transport = match self.scenario.store {
             StoreKind::Connections => Transport::Connections,
-            StoreKind::Client => Transport::UnknownShards,
+            StoreKind::Client | StoreKind::Counts => Transport::UnknownShards,
             _ => Transport::Shards(self.scenario.shards),
         };
         let has_quotas = self.scenario.has_quotas();

@@ -28,7 +28,7 @@ pub(crate) enum StoreKind {
 impl StoreKind {
     /// Returns whether its circuit breaker opens only for the keys that have failed.
     pub(crate) fn has_unknown_shards(self) -> bool {
-        matches!(self, StoreKind::Client | StoreKind::Swap)
+        matches!(self, StoreKind::Client | StoreKind::Counts | StoreKind::Function | StoreKind::Swap)
     }
 }
 
