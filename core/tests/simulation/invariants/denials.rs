@@ -96,7 +96,7 @@ fn check_degraded(history: &History<'_>, made: Delivery<'_>, violations: &mut Vi
             Some(result) => result.is_err(),
             None => evidence.may_be_busy(call, request),
         };
-        // The circuit breaker has rejected it on weak evidence: an old failure, a cancelled call, or a freeze.
+        // The circuit breaker has rejected it on weak evidence: an old failure, a cancelled call, late errors, or a freeze.
         let alive = evidence.alive(call.started);
         let was_cancelled = |it: &&Request| {
             let caller = &history.calls[it.call];
@@ -110,6 +110,7 @@ fn check_degraded(history: &History<'_>, made: Delivery<'_>, violations: &mut Vi
             && history.scenario.store != StoreKind::File
             && (call.ended.ms > call.started.ms
                 || evidence.requests.iter().any(was_cancelled)
+                || evidence.has_late_errors(alive, call.ended)
                 || evidence.may_be_stale(call)
                 || evidence.failures(recent, call.started, |it| evidence.is_counted(it)).is_empty());
         violations.require(

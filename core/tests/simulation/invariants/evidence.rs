@@ -81,6 +81,18 @@ impl<'a> Evidence<'a> {
         failures
     }
 
+    /// Returns whether callers have read two errors after their deadlines between two times, as with a blocking client.
+    pub(super) fn has_late_errors(&self, after: Stamp, before: Stamp) -> bool {
+        let is_overdue = |request: &Request| {
+            let mut parts = self.history.calls[request.call].action.parts.iter();
+            parts
+                .any(|part| request.read.ms >= request.sent.ms + self.history.scenario.options(part.handle).deadline_ms)
+        };
+        let errors = self.requests.iter().filter(|it| self.is_error(it) && !it.is_late);
+        let late = errors.filter(|it| (after..before).contains(&it.read) && is_overdue(it));
+        !self.has_connections() && late.count() >= 2
+    }
+
     /// Returns whether the process had evidence of a failed server at some point of the call.
     pub(super) fn has_failed(&self, call: &CallRecord, part: Part) -> bool {
         let scenario = self.history.scenario;
@@ -99,7 +111,8 @@ impl<'a> Evidence<'a> {
             let is_about_key = !scenario.store.has_unknown_shards()
                 || since.iter().any(|request| request.key == Some(self.slot.key))
                 || (since.iter().any(|request| name(request) != name(since[0])) && now.ms >= alive.ms + 1_000);
-            ((is_silent && !scenario.loses_late_replies) || self.failures(alive, now, |_| true).len() >= 5)
+            let has_timed_out = is_silent && !scenario.loses_late_replies;
+            (has_timed_out || self.failures(alive, now, |_| true).len() >= 5 || self.has_late_errors(alive, now))
                 && is_about_key
         })
     }
