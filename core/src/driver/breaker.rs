@@ -1,6 +1,7 @@
 //! The circuit breaker, so that calls do not wait for a server that has failed. Each shard has its own.
 //!
-//! - **Closed:** requests are sent. Five consecutive failures, or no reply for a whole deadline, open it.
+//! - **Closed:** requests are sent. Five consecutive failures, or no reply for a whole deadline, open it. So do two
+//!   errors after their deadlines, because a client that blocks the process keeps every timer from firing.
 //! - **Open:** requests fail at once.
 //! - **Probing:** a background task peeks four times a second, or else one call a second is sent. Any reply closes it.
 //!   If no call came to probe for a while, the failure is old: until the probe has a result, the server counts as busy.
@@ -28,6 +29,7 @@ pub(super) struct Breaker {
     transport: Transport,
     /// `None` for an operation on all keys.
     key_hash: Option<u64>,
+    deadline_ms: u64,
     /// The time, and the server's [`Health::epoch`], when the request was sent.
     sent_ms: u64,
     sent_epoch: u64,
@@ -42,7 +44,7 @@ impl Breaker {
             (Transport::Shards(2..), Some(key)) => Arc::clone(&limit.shards[backend.shard(key)]),
             _ => Arc::clone(&limit.health),
         };
-        Breaker { health, transport, key_hash, sent_ms: 0, sent_epoch: 0 }
+        Breaker { health, transport, key_hash, deadline_ms: supervisor.settings.deadline_ms, sent_ms: 0, sent_epoch: 0 }
     }
 
     /// Starts to probe in the background, so that the first call after an outage is counted by the store.
@@ -97,6 +99,10 @@ impl Breaker {
                 // Requests that were in flight together count as one failure, like those on one lost connection.
                 if self.health.epoch() == self.sent_epoch {
                     self.health.failed_with(now_ms, cause.clone());
+                }
+                // `clear` may take longer than a deadline.
+                if self.key_hash.is_some() && now_ms >= self.sent_ms + self.deadline_ms {
+                    self.health.failed_late(self.sent_ms, self.deadline_ms, now_ms);
                 }
             }
             _ => self.observe_late(result, now_ms),

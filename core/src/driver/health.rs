@@ -49,6 +49,8 @@ struct State {
     /// When the last late reply arrived, and whether one has come in time since.
     late_reply_ms: u64,
     has_caught_up: bool,
+    /// When the first error since the last reply was read after its deadline.
+    late_error_ms: Option<u64>,
     /// Consecutive failures.
     failures: u32,
     /// All failures so far. Requests that were sent at the same count were in flight together.
@@ -58,7 +60,8 @@ struct State {
     /// Whether different keys have failed, after a second without any reply.
     fails_all_keys: bool,
     is_busy: bool,
-    /// Whether the breaker is open on weak evidence: an old failure, or cancelled calls. The server then counts as busy.
+    /// Whether the breaker is open on weak evidence: an old failure, cancelled calls, or errors that one stall may have
+    /// delayed. The server then counts as busy.
     is_unproven: bool,
     staleness: Staleness,
     probe_at_ms: u64,
@@ -81,6 +84,7 @@ impl Health {
         (state.missed_ms, state.failures, state.last_error) = (None, 0, None);
         (state.fails_all_keys, state.other_key_probe_at_ms) = (false, 0);
         state.failed_keys.clear();
+        state.late_error_ms = None;
         state.last_asked_ms = state.silent_since_ms;
         state.staleness.refresh();
         self.is_troubled.store(0, Ordering::Relaxed);
@@ -150,11 +154,37 @@ impl Health {
         let mut state = self.state.lock();
         let is_silent = (STALL_MS..deadline_ms).contains(&waited_ms) && state.silence_ms(now_ms) >= deadline_ms;
         // The evidence is weak, because this process may have been stalled with replies unread.
-        if is_silent && state.missed_ms.is_none() && state.failures < MAX_FAILURES {
+        if is_silent {
+            self.open_unproven(&mut state, deadline_ms, now_ms);
+        }
+        is_silent
+    }
+
+    /// Reports an error that its caller has read after the deadline. Either the client has blocked the process, which
+    /// is a timeout, or the caller was stalled while a quick error waited for it. Only a repetition tells them apart.
+    pub(super) fn failed_late(&self, sent_ms: u64, deadline_ms: u64, now_ms: u64) {
+        let mut state = self.state.lock();
+        // A blocking caller gets its result whatever the deadline, so under a tiny one every error would be late.
+        if state.answered_ms > sent_ms || now_ms < sent_ms + STALL_MS {
+            return;
+        }
+        match state.late_error_ms {
+            None => state.late_error_ms = Some(now_ms),
+            // They were in flight together, so one stall can explain both.
+            Some(first_ms) if sent_ms < first_ms => self.open_unproven(&mut state, deadline_ms, now_ms),
+            Some(_) => {
+                drop(state);
+                self.missed(now_ms, deadline_ms);
+            }
+        }
+    }
+
+    /// Opens the breaker on weak evidence, unless it is open already.
+    fn open_unproven(&self, state: &mut State, deadline_ms: u64, now_ms: u64) {
+        if state.missed_ms.is_none() && state.failures < MAX_FAILURES {
             (state.missed_ms, state.probe_at_ms, state.is_unproven) = (Some(deadline_ms), now_ms + PROBE_MS, true);
             self.is_troubled.store(1, Ordering::Relaxed);
         }
-        is_silent
     }
 
     /// Returns whether something has failed since the last reply. It takes no lock.

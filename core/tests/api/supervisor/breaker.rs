@@ -207,3 +207,60 @@ fn after_an_old_failure_what_has_no_fallback_goes_with_the_probe() {
     world.answer_all();
     usage.wait().unwrap();
 }
+
+/// Sends checks together, and reads their errors after `blocked_ms`, in which no timer fires.
+fn fail_after(world: &World, keys: &[&str], blocked_ms: u64) {
+    let mut calls: Vec<_> = keys.iter().map(|key| world.check(key, 1)).collect();
+    world.advance(blocked_ms);
+    for call in &mut calls {
+        world.answer(0, Some(error()));
+        let _ = done(call);
+    }
+}
+
+#[test]
+fn a_client_that_blocks_past_the_deadline_twice_opens_it() {
+    for on_failure in [Allow, Deny] {
+        let world = World::over(Transport::Shards(1), LIMIT, on_failure);
+        fail_after(&world, &["ada"], 1_000);
+        fail_after(&world, &["ada"], 1_000);
+        world.advance(999);
+        assert_eq!(done(&mut world.check("ada", 1)).decided_by, DecidedBy::Nobody);
+        world.advance(1);
+        assert!(!world.checked("ada", 1).degraded && !world.checked("ada", 1).degraded);
+    }
+}
+
+#[test]
+fn late_errors_of_calls_in_flight_together_open_it_but_only_a_failed_probe_fails_open() {
+    let world = World::over(Transport::UnknownShards, LIMIT, Allow);
+    world.advance(5_000);
+    fail_after(&world, &["ada", "bob"], 2_000);
+    assert_eq!(done(&mut world.check("ada", 1)).decided_by, DecidedBy::Local);
+    fail_after(&world, &["cy"], 2_000);
+    assert_eq!(done(&mut world.check("dee", 1)).decided_by, DecidedBy::Nobody);
+}
+
+#[test]
+fn one_error_that_a_stalled_caller_reads_late_counts_as_any_other() {
+    let world = World::over(Transport::Shards(1), LIMIT, Allow);
+    for _ in 0..2 {
+        fail_after(&world, &["ada"], 5_000);
+        (0..3).for_each(|_| fail_after(&world, &["ada"], 999));
+        assert!(is_sent(&world, "ada") && is_sent(&world, "ada"));
+        world.answer_all();
+    }
+}
+
+#[test]
+fn late_errors_do_not_open_it_if_another_call_was_answered_meanwhile() {
+    let world = World::over(Transport::Shards(1), LIMIT, Allow);
+    let mut stalled = [world.check("ada", 1), world.check("ada", 1)];
+    (0..2).for_each(|_| world.answer(0, Some(error())));
+    world.advance(2_000);
+    let _ = world.checked("bob", 1);
+    for call in &mut stalled {
+        let _ = done(call);
+    }
+    assert!(is_sent(&world, "ada"));
+}
