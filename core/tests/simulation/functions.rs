@@ -39,7 +39,8 @@ impl Network {
     }
 
     fn start_function(&mut self, process: usize, id: usize) {
-        let fault = self.request_fault();
+        let key = self.swap_stores[process].model().requests_of(id).first().and_then(|first| self.requests[*first].key);
+        let fault = self.request_fault(key);
         let function = Function { process, id, fault };
         self.blame(function, fault);
         let mut reach_ms = self.now_ms() + self.latency_ms(fault);

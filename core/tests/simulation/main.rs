@@ -9,6 +9,7 @@
 mod backend;
 mod calls;
 mod contention;
+mod failing_key;
 mod freezer;
 mod functions;
 mod history;

@@ -1,5 +1,6 @@
 //! The simulated store and the network to it: virtual time, the event queue, and the faults of requests.
 
+use crate::failing_key;
 use crate::functions::Function;
 use crate::history::{NEVER, Request, Stamp, Warning};
 use crate::random::Random;
@@ -151,7 +152,7 @@ impl Network {
     }
 
     /// Returns the fault that strikes a request now.
-    pub(crate) fn request_fault(&mut self) -> Option<Fault> {
+    pub(crate) fn request_fault(&mut self, key: Option<usize>) -> Option<Fault> {
         let faults = [
             Fault::Delay,
             Fault::LostRequest,
@@ -160,7 +161,7 @@ impl Network {
             Fault::ErrorReply,
             Fault::Overload,
         ];
-        faults.into_iter().find(|fault| self.strikes(*fault))
+        failing_key::fault(self, key).or_else(|| faults.into_iter().find(|fault| self.strikes(*fault)))
     }
 
     /// Records a request and sends it on its way, unless the swap store does. Returns its index.
@@ -174,7 +175,7 @@ impl Network {
         let (id, [process, limit, view]) = (self.requests.len(), path);
         let key = operation.key().and_then(|key| key_index(key.as_key()));
         let is_queued = self.scenario.store == StoreKind::Swap;
-        let (fault, sent) = (if is_queued { None } else { self.request_fault() }, self.stamp());
+        let (fault, sent) = (if is_queued { None } else { self.request_fault(key) }, self.stamp());
         self.requests.push(Request {
             process,
             limit,

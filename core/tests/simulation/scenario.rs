@@ -41,6 +41,8 @@ pub(crate) enum Fault {
     /// The connection is lost, but its request still reaches the store, after newer ones.
     ReplacedConnection,
     ErrorReply,
+    /// Every request for one key fails. Only the runs in `failing_key.rs` have it.
+    FailingKey,
     /// In the swap store, a process outside the run changes the key just before a swap.
     Overload,
     /// A shard rejects every request for some time, because it is out of memory or connections, or its role lacks
@@ -268,7 +270,7 @@ impl Scenario {
     }
 
     /// Returns a scenario that has no handles, calls and outages yet.
-    fn setup(store: StoreKind, random: &mut Random) -> Scenario {
+    pub(crate) fn setup(store: StoreKind, random: &mut Random) -> Scenario {
         use StoreKind::*;
         Scenario {
             store,
@@ -292,7 +294,7 @@ impl Scenario {
         }
     }
 
-    fn filled(mut self, random: &mut Random) -> Scenario {
+    pub(crate) fn filled(mut self, random: &mut Random) -> Scenario {
         self.add_handles(random);
         self.add_workload(random);
         self.add_outages(random);
