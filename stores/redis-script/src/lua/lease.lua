@@ -4,6 +4,7 @@ if operation == 'P' and not is_blocked and mark == 255 and given_ms >= earliest 
   return write_answer(LONG, clock_flag, 0, now, 0)
 end
 
+-- After a release, a full server also accepts the writes of a renewal.
 local released = 0
 if gives_back and not (is_blocked and operation == 'P') then
   released = sliding_window(call, pack, unpack_numbers, limit, window, 0, state, clock, now, 1, false, key, 0)
@@ -15,11 +16,16 @@ if operation == 'D' then
   elseif entries == '' then
     call('HDEL', key, bucket)
   else
-    call('HSET', key, bucket, entries)
+    overwrite(key, bucket, entries)
   end
   return write_answer(COUNT, released)
 elseif operation == 'B' then
-  call('HSET', key, bucket, entries .. id .. pack('>I7I1', now_ms, 255))
+  entries = entries .. id .. pack('>I7I1', now_ms, 255)
+  if found then
+    overwrite(key, bucket, entries)
+  else
+    call('HSET', key, bucket, entries)
+  end
   -- No grant or block lasts longer, and a later grant only extends the expiry.
   local ends_at = now + window
   --include expire.lua

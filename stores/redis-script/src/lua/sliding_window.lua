@@ -161,7 +161,8 @@ else
       end
       local earlier = chunk - 1 - (#value == 5 and unpack_numbers('>I5', value) or 0)
       if from then
-        call('HSET', key, string.format('%s:%d', field, from), pack('>I5', from - 1 - earlier))
+        -- A full server may reject this shortcut. It cannot be forced, because the grant has not been found yet.
+        redis.pcall('HSET', key, string.format('%s:%d', field, from), pack('>I5', from - 1 - earlier))
       end
       from, chunk = #value == 5 and chunk, earlier
     end
@@ -200,7 +201,7 @@ else
         local rest = back < permits and pack('>I7I4', time, permits - back) or ''
         grants = string.sub(grants, 1, at - 1) .. rest .. string.sub(grants, at + 11)
         if value then
-          call('HSET', key, string.format('%s:%d', field, chunk), pack('>I5', unpack_numbers('>I5', value) - back) .. grants)
+          overwrite(key, string.format('%s:%d', field, chunk), pack('>I5', unpack_numbers('>I5', value) - back) .. grants)
         else
           newest = grants
         end
@@ -211,7 +212,7 @@ else
           newest = string.sub(call('HGET', key, name) or '', 6)
           call('HDEL', key, name)
         end
-        call('HSET', key, field, pack('>I5I4I4I1', sum - back, first, last, skip) .. newest)
+        overwrite(key, field, pack('>I5I4I4I1', sum - back, first, last, skip) .. newest)
         return back
       end
     end

@@ -40,7 +40,7 @@ for turn = first_turn, last_turn do
         --include policy.lua
         most, new_row = math.max(most, left), new_row .. pack('>i7', new_state)
       end
-      call('HSET', key, 's', new_row)
+      overwrite(key, 's', new_row)
     end
     answer = write_answer(COUNT, most)
   elseif operation == 'u' then

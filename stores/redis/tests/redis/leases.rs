@@ -36,7 +36,7 @@ fn number(server: &Server, command: &str) -> u64 {
 }
 
 /// A key without the field `s` has no log.
-fn forget_log(server: &Server) {
+pub(crate) fn forget_log(server: &Server) {
     server.run("EVAL \"for _, key in ipairs(redis.call('KEYS', 'rl1:jobs:*')) do redis.call('HDEL', key, 's') end\" 0");
 }
 

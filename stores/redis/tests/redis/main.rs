@@ -16,6 +16,7 @@ mod faults;
 mod format;
 mod leases;
 mod list;
+mod maxmemory;
 mod network;
 mod quotas;
 mod random;
