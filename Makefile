@@ -91,6 +91,10 @@ check-rust-projects: ## Build the manual's Rust examples in new projects, with o
 check-mongodb: ## Test the example for MongoDB, on a server from conda-forge
 check-licenses: ## Fail if LICENSE-THIRD-PARTY is stale, or a license is not in the allowlist
 
+test-recovery: ## Overload and stall each remote store, and print how it recovers. Needs an idle machine
+	@$(RUN) $@
+	@cat "$(TARGET)/recovery.md"
+
 release-check: ## Build and pack the release artifacts, and test them. Publishes nothing
 	@RELEASE=yes $(RUN) release-check
 
@@ -169,5 +173,5 @@ check-%:
 build-%:
 	@$(RUN) $@
 
-.PHONY: help demo demo-shared playground docs test test-all test-platforms check tools fix fix-node library install npm version licenses release-check
+.PHONY: help demo demo-shared playground docs test test-all test-platforms test-recovery check tools fix fix-node library install npm version licenses release-check
 include tests/rules.mk benches/rules.mk

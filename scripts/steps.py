@@ -47,6 +47,7 @@ WHEELS = '"$CARGO_TARGET_DIR/python/wheel"'
 INSTALL_WHEEL = f'"$BIN/python" -m pip install --quiet --force-reinstall --no-deps {WHEELS}/*.whl'
 
 WEB_TABLE = '"$PYTHON" tests/web/run.py'
+RECOVERY_TABLE = '"$BIN/python" tests/recovery/run.py'
 OVER_C = ["go", "tomcat"]
 FRAMEWORKS = " ".join(
     name for name in runpy.run_path(f"{ROOT}/tests/web/frameworks.py")["FRAMEWORKS"] if name not in OVER_C
@@ -241,7 +242,7 @@ REST = {
         "build-native",
     ),
     "test-model": Step(unittest("tests/reference")),
-    "test-scripts": Step(unittest("scripts") + unittest("benches"), needs="cargo cc"),
+    "test-scripts": Step(unittest("scripts") + unittest("benches") + unittest("tests/recovery"), needs="cargo cc"),
 }
 
 # These test the default deadline in real time.
@@ -334,9 +335,11 @@ CHECK = {
         f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
         "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys tests/leases tests/peers/python
-        "$BIN/ruff" check --quiet tests/databases
+        "$BIN/ruff" check --quiet tests/databases tests/recovery
         MYPYPATH=python:scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" \
             tests/platforms/*.py
+        MYPYPATH=python:scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" \
+            tests/recovery/run.py tests/recovery/worker/*.py
         cd python; {RUFF} check {PYTHON_SOURCES}
         "$BIN/mypy"; "$BIN/pyright" --pythonpath "$BIN/python"
         pages="$CARGO_TARGET_DIR/python/pages"; "$PYTHON" ../scripts/extract_python.py "$pages"
@@ -398,6 +401,12 @@ PACKAGES = {
     "check-oldest-javascript": Step(node_test("oldest"), "build-npm build-npm-oldest"),
     "check-npm-git": Step(
         "node node/test/release/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=BUILD_LIMIT_S
+    ),
+    "test-recovery": Step(
+        NO_EXTRA_CAS + f'{RECOVERY_TABLE} $ARGS | tee "$CARGO_TARGET_DIR/recovery.md"',
+        "build-wheel build-npm build-runtimes",
+        "redis-server postgresql pgbouncer",
+        runs_alone=True,
     ),
 }
 
