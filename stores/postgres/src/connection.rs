@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use tokio_postgres::CancelToken;
 
 const CANCEL_WAIT: Duration = Duration::from_secs(5);
+const VALIDATION_WAIT: Duration = Duration::from_secs(10);
 
 pub(crate) struct Connection {
     /// `None` once the connection is lost.
@@ -129,6 +130,18 @@ impl Connection {
         let Some(wire) = self.wire.take() else { return };
         self.cancel(&url).await;
         let _ = wire.terminate_and_wait().await;
+    }
+
+    /// Returns the connection if its server runs a trivial query in time. Otherwise it ends like
+    /// [`close_and_wait`](Connection::close_and_wait), without a cancel request: that query waits for no lock.
+    pub(crate) async fn validate(mut self) -> Option<Connection> {
+        if let Ok(Ok(_)) = timeout(VALIDATION_WAIT, self.query("SELECT 1")).await {
+            return Some(self);
+        }
+        if let Some(wire) = self.wire {
+            let _ = wire.terminate_and_wait().await;
+        }
+        None
     }
 
     pub(crate) async fn close(self) {

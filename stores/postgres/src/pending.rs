@@ -3,6 +3,9 @@
 //! A paused PgBouncer queues logins, and does not notice that a client has left. Each abandoned login would keep one of
 //! the client slots that the application needs too. The same holds for an abandoned query, which therefore takes the
 //! place of a login here.
+//!
+//! A hung server behind a TCP proxy looks the same, even to TCP keepalive, and only a new connection reaches its
+//! successor. So a queued login is replaced too, but rarely.
 
 use crate::connection::Connection;
 use crate::errors::{QUEUED_LOGIN, STARVED};
@@ -26,8 +29,10 @@ const OVERLAP: Duration = Duration::from_secs(10);
 const CONNECTING_PAUSE: Duration = Duration::from_secs(4);
 /// The same for one that has connected.
 const SILENT_PAUSE: Duration = Duration::from_secs(16);
-/// The pause for one that is most likely queued. It is replaced at all because its socket alone could be dead.
+/// The first pause for one that is most likely queued.
 const QUEUED_PAUSE: Duration = Duration::from_secs(60);
+/// How that pause grows with each replacement of an answered login, so that five minutes cost one more client slot.
+const QUEUED_PAUSE_FACTOR: u32 = 4;
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How far a login has got.
@@ -80,18 +85,28 @@ struct State {
     logins: Vec<Login>,
     /// The pause before the last login is replaced, unless its stage says otherwise.
     pause: Duration,
+    /// When the last login began, even if it has failed since.
+    last_start: Option<Instant>,
     recipient: Option<oneshot::Sender<io::Result<Connection>>>,
 }
 
 struct Login {
     began: Instant,
     progress: Progress,
+    /// The pause before it is replaced, if its host answers.
+    queued_pause: Duration,
     task: AbortHandle,
+}
+
+impl Login {
+    fn is_answered(&self) -> bool {
+        self.progress.has_reached(Stage::Answered)
+    }
 }
 
 impl PendingLogins {
     /// Returns the result of the next login that ends at `target`. Calls `start` if none is in flight there, and to
-    /// replace an unanswered one after a pause that starts at `first_pause` and doubles.
+    /// replace one after a growing pause, which starts at `first_pause` if the host is silent.
     pub(crate) async fn join(
         &self,
         target: Target,
@@ -110,7 +125,7 @@ impl PendingLogins {
         }
     }
 
-    /// Starts no login at `target` until `closed` returns, for a connection whose query has been queued since `began`.
+    /// Counts a connection whose query has been queued since `began` as a login at `target`, until `closed` returns.
     pub(crate) fn hold(&self, target: Target, began: Instant, closed: impl Future<Output = ()> + Send + 'static) {
         let (host, progress) = (self.host(target), Progress::default());
         progress.reach(Stage::Starved);
@@ -121,7 +136,7 @@ impl PendingLogins {
             closed.await;
             own_host.state().remove(&own);
         });
-        state.logins.push(Login { began, progress, task: task.abort_handle() });
+        state.logins.push(Login { began, progress, queued_pause: QUEUED_PAUSE, task: task.abort_handle() });
     }
 
     /// Ends all logins. An attempt that still waits starts a new one.
@@ -165,18 +180,43 @@ impl Host {
         if state.recipient.is_none() || !state.is_due(first_pause) {
             return;
         }
-        state.pause = if state.logins.is_empty() { first_pause } else { state.pause.saturating_mul(2) };
+        state.pause =
+            if state.logins.is_empty() { first_pause } else { state.pause.saturating_mul(2).max(first_pause) };
+        let expired_pause =
+            state.logins.iter().filter(|login| login.is_answered()).map(|login| login.queued_pause).max();
+        let queued_pause = expired_pause.map_or(QUEUED_PAUSE, |pause| pause.saturating_mul(QUEUED_PAUSE_FACTOR));
+        let replaces_answered = expired_pause.is_some();
         let progress = Progress::default();
         // The host stays busy while the new login finds that out for itself.
         let keeps_last = state.busy_for().is_some();
         let last = state.logins.pop_if(|_| keeps_last);
-        for old in state.logins.extract_if(.., |login| login.began.elapsed() >= OVERLAP) {
+        for old in state.logins.extract_if(.., |login| !login.is_answered() && login.began.elapsed() >= OVERLAP) {
             old.task.abort();
         }
         state.logins.extend(last);
         let (host, own, login) = (Arc::clone(self), progress.clone(), start(progress.clone()));
-        let task = tokio::spawn(async move { host.deliver(&own, login.await) }).abort_handle();
-        state.logins.push(Login { began: Instant::now(), progress, task });
+        let task = tokio::spawn(async move {
+            match login.await {
+                Ok(connection) if replaces_answered => host.deliver_if_valid(&own, connection).await,
+                result => host.deliver(&own, result),
+            }
+        });
+        let began = Instant::now();
+        state.last_start = Some(began);
+        state.logins.push(Login { began, progress, queued_pause, task: task.abort_handle() });
+    }
+
+    /// A paused pooler may accept every login, so only a query shows that the pauses can start over.
+    async fn deliver_if_valid(&self, progress: &Progress, connection: Connection) {
+        progress.reach(Stage::Starved);
+        // A login that overlaps this one would queue a query too.
+        for other in self.state().logins.extract_if(.., |login| !login.progress.has_reached(Stage::Starved)) {
+            other.task.abort();
+        }
+        match connection.validate().await {
+            Some(connection) => self.deliver(progress, Ok(connection)),
+            None => self.state().remove(progress),
+        }
     }
 
     /// Hands a login's result to the attempt that waits, and ends the other logins.
@@ -206,11 +246,14 @@ impl State {
 
     fn is_due(&self, first_pause: Duration) -> bool {
         let Some(last) = self.logins.last() else { return true };
-        if self.logins.iter().any(|login| login.progress.has_reached(Stage::Answered)) {
+        if self.last_start.is_some_and(|began| began.elapsed() < first_pause) {
+            return false;
+        }
+        if self.logins.iter().any(|login| login.is_answered() && login.began.elapsed() < login.queued_pause) {
             return false;
         }
         let pause = if last.progress.has_reached(Stage::HostAnswered) {
-            QUEUED_PAUSE
+            last.queued_pause
         } else if last.progress.has_reached(Stage::Connected) {
             self.pause.min(SILENT_PAUSE)
         } else {

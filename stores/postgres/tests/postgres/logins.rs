@@ -49,6 +49,7 @@ impl Queue {
 
     /// Makes a call and a `clear` each second, each with a new store. Returns how the last call fails.
     async fn use_for_three_minutes(&self, query: &str) -> StoreError {
+        pause();
         let url = format!("postgres://app@{}/app?{query}", self.host);
         let check = || tokio::spawn(open_with_default_deadline(&url, "5/day").decide("ada".as_key(), None, 1, true));
         check();
@@ -61,25 +62,24 @@ impl Queue {
                 tokio::spawn(open_with_default_deadline(&url, "5/day").clear());
             }
             // Each sleep gives the runtime, which has one thread, a turn.
-            for _ in 0..3 {
+            for _ in 0..8 {
                 sleep(Duration::from_millis(1)).await;
             }
-            // Real time passes too, and must not add to the three minutes.
-            pause();
             advance(Duration::from_secs(second + 1).saturating_sub(began.elapsed())).await;
-            resume();
         }
+        // A call expires by the real clock.
+        resume();
         last.await.unwrap().unwrap_err()
     }
 }
 
 #[tokio::test]
-async fn an_answered_login_is_kept_and_is_the_only_one() {
+async fn an_answered_login_is_replaced_once_in_three_minutes() {
     let queue = Queue::start(true).await;
     let failure = queue.use_for_three_minutes("").await;
     assert_eq!(failure, StoreError::exhausted(&failure));
     assert!(failure.to_string().contains("does not finish the login"), "{failure}");
-    assert_eq!(queue.count(), 1);
+    assert_eq!(queue.count(), 2);
 }
 
 #[tokio::test]
@@ -136,7 +136,7 @@ async fn call_and_skip(counts: &Arc<dyn Counts>) {
 
 #[tokio::test]
 #[ignore = "needs pgbouncer"]
-async fn a_pooler_that_queues_queries_loses_two_client_slots() {
+async fn a_pooler_that_queues_queries_loses_two_client_slots_and_a_third_after_a_minute() {
     let server = PostgresServer::start(&["--pooler"]);
     let counts = open_with_default_deadline(&server.url, "sliding 5/day");
     let check = || counts.decide("ada".as_key(), None, 1, true);
@@ -148,13 +148,24 @@ async fn a_pooler_that_queues_queries_loses_two_client_slots() {
         count_clients(&console, "waiting").await >= 2
     })
     .await;
-    for _ in 0..90 {
+    for _ in 0..20 {
         call_and_skip(&counts).await;
+    }
+    assert_eq!(count_clients(&console, "waiting").await, 2);
+    skip(40).await;
+    until("a third connection is queued", async || {
+        tokio::spawn(counts.decide("bob".as_key(), None, 1, false));
+        count_clients(&console, "waiting").await >= 3
+    })
+    .await;
+    for _ in 0..60 {
+        call_and_skip(&counts).await;
+        skip(1).await;
     }
     let failure = check().await.unwrap_err();
     assert_eq!(failure, StoreError::exhausted(&failure));
     assert!(failure.to_string().contains("runs no query"), "{failure}");
-    assert_eq!(count_clients(&console, "waiting").await, 2);
+    assert_eq!(count_clients(&console, "waiting").await, 3);
     console.batch_execute("RESUME").await.unwrap();
     until("the store decides", async || check().await.is_ok()).await;
 }

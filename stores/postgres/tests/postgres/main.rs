@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod catalog;
+mod failovers;
 mod format;
 mod leases;
 mod logins;
