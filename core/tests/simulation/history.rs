@@ -58,7 +58,7 @@ pub(crate) struct Request {
     /// no `reply`.
     pub(crate) usage_of: Option<u8>,
     pub(crate) usage: Option<Usage>,
-    /// The call that sent it, or that spawned the task that did.
+    /// The call that sent it, that spawned the task that did, or whose late grant it rolls back.
     pub(crate) call: usize,
     pub(crate) is_background: bool,
     pub(crate) fault: Option<Fault>,

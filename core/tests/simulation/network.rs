@@ -164,6 +164,24 @@ impl Network {
         failing_key::fault(self, key).or_else(|| faults.into_iter().find(|fault| self.strikes(*fault)))
     }
 
+    /// Returns the call whose late grant an operation rolls back. Such a rollback is paced, so any call can send it.
+    fn owner_of_late_grant(
+        &self,
+        path: [usize; 3],
+        key: Option<usize>,
+        operation: &Operation<OwnedKey>,
+    ) -> Option<usize> {
+        let grant = returned_grant(operation)?;
+        let related = || self.requests.iter().filter(|it| [it.process, it.limit, it.view] == path && it.key == key);
+        let is_rolled_back = |call| related().any(|it| it.call == call && returned_grant(&it.operation) == Some(grant));
+        let is_source = |it: &&Request| it.is_check() && it.is_confirmed() && it.decision() == Some(grant);
+        // Equal grants cannot be told apart.
+        if related().filter(is_source).any(|it| !it.is_late) {
+            return None;
+        }
+        related().filter(is_source).map(|it| it.call).find(|call| !is_rolled_back(*call))
+    }
+
     /// Records a request and sends it on its way, unless the swap store does. Returns its index.
     pub(crate) fn send(
         &mut self,
@@ -176,6 +194,7 @@ impl Network {
         let key = operation.key().and_then(|key| key_index(key.as_key()));
         let is_queued = self.scenario.store == StoreKind::Swap;
         let (fault, sent) = (if is_queued { None } else { self.request_fault(key) }, self.stamp());
+        let owner = self.owner_of_late_grant(path, key, &operation);
         self.requests.push(Request {
             process,
             limit,
@@ -184,8 +203,8 @@ impl Network {
             operation: operation.map(|_| ()),
             usage_of,
             usage: None,
-            call: self.actor.0,
-            is_background: self.actor.1,
+            call: owner.unwrap_or(self.actor.0),
+            is_background: self.actor.1 || owner.is_some(),
             fault,
             sent,
             applied: NEVER,
@@ -385,4 +404,11 @@ pub(crate) fn key_name(key: usize) -> String {
 /// Returns `None` for a key that the driver has made up.
 pub(crate) fn key_index(key: ratelimit_core::KeyRef<'_>) -> Option<usize> {
     str::from_utf8(key.bytes()).ok()?.parse().ok()
+}
+
+fn returned_grant<K>(operation: &Operation<K>) -> Option<Decision> {
+    match operation {
+        Operation::Refund { decision, .. } | Operation::Release { decision, .. } => Some(*decision),
+        _ => None,
+    }
 }
