@@ -85,7 +85,9 @@ fn check_degraded(history: &History<'_>, made: Delivery<'_>, violations: &mut Vi
         Some(result) => result.is_err(),
         None => call.ended.ms >= request.sent.ms + options.deadline_ms,
     };
-    let has_cause = own.iter().any(is_unanswered) || evidence.has_failed(call, part);
+    let checks = call.action.parts.iter().filter(|other| history.slot(**other) == slot).count();
+    let may_be_shed = || own.len() < checks && evidence.may_be_overloaded(call);
+    let has_cause = own.iter().any(is_unanswered) || evidence.has_failed(call, part) || may_be_shed();
     violations.require(has_cause, call, "13 denials: a degraded decision needs a failure or a timeout");
 
     if options.on_failure == OnFailure::Allow && decision.decided_by != DecidedBy::Nobody {
@@ -104,7 +106,6 @@ fn check_degraded(history: &History<'_>, made: Delivery<'_>, violations: &mut Vi
                 && caller.ended.ms >= it.sent.ms + 100
                 && (alive..call.ended).contains(&caller.ended)
         };
-        let checks = call.action.parts.iter().filter(|other| history.slot(**other) == slot).count();
         let recent = Stamp { ms: call.started.ms - 1_999, order: 0 };
         let may_be_unproven = own.len() < checks
             && history.scenario.store != StoreKind::File
@@ -114,7 +115,7 @@ fn check_degraded(history: &History<'_>, made: Delivery<'_>, violations: &mut Vi
                 || evidence.may_be_stale(call)
                 || evidence.failures(recent, call.started, |it| evidence.is_counted(it)).is_empty());
         violations.require(
-            own.iter().any(is_busy) || may_be_unproven,
+            own.iter().any(is_busy) || may_be_unproven || may_be_shed(),
             call,
             "13 denials: allow fails open if the store has failed",
         );

@@ -127,6 +127,21 @@ impl<'a> Evidence<'a> {
             || self.requests.iter().any(was_slow)
     }
 
+    /// Returns whether a check may be shed: eight replies were late, the last within 30 deadlines, and a request has none yet.
+    pub(super) fn may_be_overloaded(&self, call: &CallRecord) -> bool {
+        let deadlines_ms = |request: &Request| {
+            let parts = self.history.calls[request.call].action.parts.iter();
+            parts.map(|part| self.history.scenario.handles[part.handle].options.deadline_ms)
+        };
+        let has_reply = |it: &Request, by: Stamp| it.read < by && matches!(it.result, Some(Ok(_)));
+        let is_late =
+            |it: &&&Request| has_reply(it, call.ended) && deadlines_ms(it).any(|ms| it.read.ms >= it.sent.ms + ms);
+        let late = || self.requests.iter().filter(is_late);
+        late().count() >= 8
+            && late().any(|it| deadlines_ms(it).any(|ms| call.started.ms < it.read.ms + 30 * ms))
+            && self.requests.iter().any(|it| it.sent < call.ended && !has_reply(it, call.started))
+    }
+
     /// Returns whether the process was frozen for over two seconds in all, since it last saw a reply or a fresh error.
     pub(super) fn may_be_stale(&self, call: &CallRecord) -> bool {
         let is_own = |it: &&Freeze| it.process == self.slot.process && it.until < call.started;
