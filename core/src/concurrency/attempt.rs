@@ -64,18 +64,16 @@ impl Attempt {
     pub(super) fn poll<T>(&mut self, waker: &Waker) -> Result<Outcome, Step<T>> {
         let Some((request, receipt)) = &mut self.put else { return Err(Step::Sleep(None)) };
         let result = request.poll(waker)?;
-        let (was_sent, mut receipt) = (request.was_sent, *receipt);
-        self.put = None;
+        let mut receipt = *receipt;
         let (places, key) = (&self.places, self.key.as_key());
+        if result.is_err() && request.may_have_run {
+            places.release_later(key, receipt, request);
+        }
+        self.put = None;
         places.ledger.outage.observe(&result, self.began_ms, places.steady_ms());
         let decision = match result {
             Ok(reply) => reply.decision(),
-            Err(failure) => {
-                if was_sent {
-                    places.release_later(key, receipt);
-                }
-                return Ok(Outcome::Failed(failure));
-            }
+            Err(failure) => return Ok(Outcome::Failed(failure)),
         };
         places.resend_without_timer();
         if decision.blocked {

@@ -78,6 +78,11 @@ impl Receipt {
         matches!(self, Receipt::WithId { unanswered_puts: 1.., .. })
     }
 
+    /// Returns whether its release is only a precaution, because the store has never confirmed a grant.
+    pub(super) fn is_tombstone(self) -> bool {
+        matches!(self, Receipt::WithId { was_granted: false, .. })
+    }
+
     pub(super) fn can_repeat_release(self) -> bool {
         matches!(self, Receipt::WithId { .. })
     }

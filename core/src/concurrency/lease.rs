@@ -28,7 +28,7 @@ pub(super) struct Claim {
     pub(super) key: OwnedKey,
     pub(super) number: u64,
     row: RowId,
-    acquired_ms: u64,
+    pub(super) acquired_ms: u64,
     /// Locked before a schedule, and never during a request, which can run the user's warning callback.
     pub(super) state: Lock<ClaimState>,
 }

@@ -3,7 +3,7 @@
 use super::Places;
 use super::grants::Receipt;
 use super::renewal::Schedule;
-use super::resend::{Delivery, Resender, Unconfirmed};
+use super::resend::{Delivery, Resender, Unconfirmed, send_round};
 use crate::driver::{Call, Failure, Step, StoreRequest, Work};
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use alloc::boxed::Box;
@@ -45,8 +45,11 @@ impl Places {
 
     /// Frees what a failed attempt may have taken. It is not sent yet, because a blocking client would make the caller
     /// wait for the failed store again.
-    pub(super) fn release_later(self: &Arc<Self>, key: KeyRef<'_>, receipt: Receipt) {
-        self.queue_release(key, receipt, &self.schedule, Delivery::Due { since_ms: self.steady_ms() });
+    pub(super) fn release_later(self: &Arc<Self>, key: KeyRef<'_>, receipt: Receipt, put: &mut StoreRequest) {
+        let state = Delivery::Due { since_ms: self.steady_ms() };
+        if let Some(release) = self.queue_release(key, receipt, &self.schedule, state) {
+            self.schedule.forget_when_freed(release.number, put);
+        }
     }
 
     /// Resends releases after a reply of the store, if neither the store nor a renewer has a timer for them.
@@ -54,8 +57,8 @@ impl Places {
         if self.has_store_timers() || self.schedule.releases.is_empty() || self.schedule.is_running() {
             return;
         }
-        for number in self.schedule.releases.due(self.steady_ms()).into_iter().take(PER_REPLY) {
-            drop(AwaitedRelease(Try::resend(self, &self.schedule, number)));
+        for sent in send_round(self, &self.schedule, PER_REPLY) {
+            drop(AwaitedRelease(Some(sent)));
         }
     }
 
@@ -87,6 +90,19 @@ impl Places {
     }
 }
 
+impl Schedule {
+    fn forget_release(&self, number: u64) {
+        self.releases.remove(number);
+        self.wake_if_for_one_lease();
+    }
+
+    /// Keeps a release from being resent if the late result of a request makes it unnecessary.
+    fn forget_when_freed(self: &Arc<Self>, number: u64, request: &mut StoreRequest) {
+        let schedule = Arc::clone(self);
+        request.notify_when_freed(Box::new(move || schedule.forget_release(number)));
+    }
+}
+
 /// One try of a release.
 pub(super) struct Try {
     places: Arc<Places>,
@@ -107,6 +123,14 @@ impl Try {
         Try::send(places, schedule, release)
     }
 
+    pub(super) fn key(&self) -> KeyRef<'_> {
+        self.release.key.as_key()
+    }
+
+    pub(super) fn is_tombstone(&self) -> bool {
+        self.release.receipt.is_tombstone()
+    }
+
     pub(super) fn was_sent(&self) -> bool {
         self.request.was_sent
     }
@@ -123,9 +147,9 @@ impl Try {
             let since_ms = self.places.steady_ms();
             let state = if self.was_sent() { Delivery::Due { since_ms } } else { Delivery::Postponed { since_ms } };
             self.schedule.releases.retry(self.release.number, state);
+            self.schedule.forget_when_freed(self.release.number, &mut self.request);
         } else {
-            self.schedule.releases.remove(self.release.number);
-            self.schedule.wake_if_for_one_lease();
+            self.schedule.forget_release(self.release.number);
         }
         Ok(failure)
     }

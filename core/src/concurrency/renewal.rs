@@ -138,7 +138,10 @@ impl Work<()> for Renewer {
         };
         in_flight.retain_mut(&mut is_pending);
         for claim in (in_flight.len()..self.max_in_flight).map_while(|_| schedule.pop_due(now_ms)) {
-            if let Some(mut renewal) = Renewal::start(claim, now_ms)
+            if claim.yields_to_checks(now_ms) {
+                claim.state.lock().due_ms = now_ms + next_renewal_ms(places.lease_ms, false);
+                claim.reschedule();
+            } else if let Some(mut renewal) = Renewal::start(claim, now_ms)
                 && is_pending(&mut renewal)
             {
                 in_flight.push(renewal);
@@ -208,7 +211,7 @@ impl Renewal {
         } else {
             places.ledger.outage.end();
         }
-        let has_ended = result.is_ok() || !self.put.was_sent;
+        let has_ended = result.is_ok() || !self.put.may_have_run;
         let grant = result.ok().map(Reply::decision).filter(Decision::is_allowed);
         // The store has counted the lease from some time after the sending.
         let from_ms = if grant.is_some() { self.sent_ms } else { places.now_ms() };
@@ -232,9 +235,23 @@ impl Renewal {
 
 impl Drop for Renewal {
     fn drop(&mut self) {
-        let state = self.claim.state.lock();
+        self.claim.reschedule();
+    }
+}
+
+impl Claim {
+    /// Returns whether a lease that the fallback has granted stays unknown to an overloaded store, until its first regular
+    /// renewal. Otherwise a job that was shed would cost the store as much as any other.
+    fn yields_to_checks(&self, now_ms: u64) -> bool {
+        let is_early = now_ms < self.acquired_ms + next_renewal_ms(self.places.lease_ms, true);
+        is_early && self.places.wide.is_shedding(self.key.as_key())
+    }
+
+    /// Puts it back into its schedule, unless it has been released.
+    fn reschedule(self: &Arc<Self>) {
+        let state = self.state.lock();
         if let Some(schedule) = &state.schedule {
-            schedule.state.lock().claims.insert((state.due_ms, self.claim.number), Arc::clone(&self.claim));
+            schedule.state.lock().claims.insert((state.due_ms, self.number), Arc::clone(self));
         }
     }
 }

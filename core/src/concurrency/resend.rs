@@ -20,10 +20,10 @@ use core::{fmt, mem};
 
 /// The time between two rounds, unless the first was answered.
 const ROUND_MS: u64 = 250;
-/// How many releases a round sends after an answered one. Otherwise it sends one, so a store in trouble gets no burst.
+/// How many releases a round sends to a store that keeps up.
 const PER_ROUND: usize = 512;
-/// Further releases get only their first try.
-const MAX_RELEASES: usize = 10_000;
+/// Further releases get only their first try. Tombstones can fill only half of the queue.
+const MAX_RELEASES: usize = 20_000;
 
 #[derive(Clone)]
 pub(super) struct Unconfirmed {
@@ -99,7 +99,8 @@ impl Releases {
     /// Queues a release. Returns whether the caller has to start or wake a [`Resender`].
     pub(super) fn add(&self, release: Unconfirmed, state: Delivery, now_ms: u64) -> bool {
         let mut queue = self.0.lock();
-        if queue.entries.len() < MAX_RELEASES {
+        let max_releases = if release.receipt.is_tombstone() { MAX_RELEASES / 2 } else { MAX_RELEASES };
+        if queue.entries.len() < max_releases {
             let follows_failure = matches!(state, Delivery::Due { .. });
             queue.entries.insert(release.number, Entry { release, queued_ms: now_ms, follows_failure, state });
         }
@@ -117,8 +118,9 @@ impl Releases {
         self.0.lock().entries.remove(&number);
     }
 
-    /// Forgets the releases that are over, and returns the numbers of those to send, the longest due first.
-    pub(super) fn due(&self, now_ms: u64) -> Vec<u64> {
+    /// Forgets the releases that are over, and returns the numbers of those to send: the longest due first, and
+    /// tombstones last.
+    fn due(&self, now_ms: u64) -> Vec<u64> {
         let mut due = BTreeSet::new();
         self.0.lock().entries.retain(|number, entry| {
             let is_due = entry.state.due_ms() <= now_ms;
@@ -126,11 +128,11 @@ impl Releases {
                 matches!(entry.state, Delivery::InFlight { .. }) && !entry.release.receipt.can_repeat_release();
             let is_over = now_ms >= entry.release.ends_ms || (is_due && is_lost);
             if is_due && !is_over {
-                due.insert((entry.state.due_ms(), *number));
+                due.insert((entry.release.receipt.is_tombstone(), entry.state.due_ms(), *number));
             }
             !is_over
         });
-        due.into_iter().map(|(_, number)| number).collect()
+        due.into_iter().map(|(.., number)| number).collect()
     }
 
     /// Takes a release for another try, unless another thread has done so.
@@ -157,12 +159,35 @@ impl Places {
     }
 }
 
+/// Sends up to `count` releases that are due, and at least one. Tombstones get only their share of the store.
+pub(super) fn send_round(places: &Arc<Places>, schedule: &Arc<Schedule>, count: usize) -> Vec<Try> {
+    let mut tries = Vec::new();
+    let mut sent = 0;
+    for number in schedule.releases.due(places.steady_ms()) {
+        let Some(next) = Try::resend(places, schedule, number) else { continue };
+        // A release that the circuit breaker rejects must not hold up those for other servers.
+        if !next.was_sent() {
+            tries.push(next);
+            continue;
+        }
+        sent += 1;
+        let is_last = sent >= count || (next.is_tombstone() && sent >= places.wide.tombstone_share(next.key()));
+        tries.push(next);
+        if is_last {
+            break;
+        }
+    }
+    tries
+}
+
 /// Sends the releases that are due, in rounds.
 #[derive(Default)]
 pub(super) struct Resender {
     in_flight: Vec<Try>,
     next_round_ms: u64,
-    was_answered: bool,
+    /// How many releases of the last round were answered, and whether the store was too busy for another.
+    answered: usize,
+    was_busy: bool,
 }
 
 impl Resender {
@@ -191,22 +216,13 @@ impl Resender {
                 return None;
             }
             let now_ms = places.steady_ms();
-            if !self.was_answered && now_ms < self.next_round_ms {
+            if self.answered == 0 && now_ms < self.next_round_ms {
                 return Some(self.next_round_ms - now_ms);
             }
-            let count = if self.was_answered { PER_ROUND.min(max_in_flight) } else { 1 };
-            self.was_answered = false;
-            self.next_round_ms = now_ms + ROUND_MS;
-            let mut sent = 0;
-            for number in schedule.releases.due(now_ms) {
-                let Some(next) = Try::resend(places, schedule, number) else { continue };
-                // A release that the circuit breaker rejects must not hold up those for other servers.
-                sent += usize::from(next.was_sent());
-                self.in_flight.push(next);
-                if sent >= count {
-                    break;
-                }
-            }
+            let has_kept_up = self.answered > 0 && !self.was_busy;
+            let count = if has_kept_up { PER_ROUND } else { self.answered };
+            let in_flight = send_round(places, schedule, count.min(max_in_flight));
+            *self = Resender { in_flight, next_round_ms: now_ms + ROUND_MS, answered: 0, was_busy: false };
         }
     }
 
@@ -214,7 +230,10 @@ impl Resender {
         let mut sleep_ms = None;
         self.in_flight.retain_mut(|sent| match sent.poll::<()>(waker) {
             Ok(failure) => {
-                self.was_answered |= failure.is_none();
+                match failure {
+                    None => self.answered += 1,
+                    Some(failure) => self.was_busy |= failure.is_temporary(),
+                }
                 false
             }
             Err(Step::Sleep(wait_ms)) => {

@@ -176,7 +176,7 @@ pub(super) fn task_of(mut request: Box<dyn QueuedRequest>) -> Task<Result<Reply,
 /// The counters of one limit in a store. Every built-in store implements this trait.
 ///
 /// A backend executes each operation atomically and at most once. It has no deadline, retry or fallback: the driver adds
-/// those.
+/// those. If it cannot tell whether a failed operation was executed, it returns [`Failure::Error`].
 pub trait Backend: Shared {
     fn profile(&self) -> Profile;
 

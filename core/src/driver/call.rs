@@ -67,7 +67,11 @@ impl<T: 'static> Call<T> {
     }
 
     pub(crate) fn running(work: impl Work<T> + 'static) -> Call<T> {
-        Call(State::Running(Box::new(work)))
+        Call::boxed(Box::new(work))
+    }
+
+    pub(super) fn boxed(work: Box<dyn Work<T>>) -> Call<T> {
+        Call(State::Running(work))
     }
 
     /// Advances the call. It returns its result once, and sleeps forever after that.

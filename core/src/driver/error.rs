@@ -95,6 +95,11 @@ impl Failure {
         matches!(self, Failure::Busy(_) | Failure::Contended(_))
     }
 
+    /// Returns whether a store that ends a request with this failure may have executed it. All others are rejections.
+    pub(super) fn may_have_run(&self) -> bool {
+        matches!(self, Failure::Error(_))
+    }
+
     /// Returns the cause, for a warning.
     #[must_use]
     pub fn cause(&self) -> &str {

@@ -1,13 +1,14 @@
 //! What a layer above the driver needs in order to bring its own local fallback.
 
 use super::breaker::Breaker;
-use super::call::{Call, Step};
+use super::call::{Step, Work};
 use super::deny_cache::Ticket;
 use super::error::Failure;
 use super::fallback::choose;
+use super::in_flight::OnFreed;
 use super::mode::Mode;
 use super::query::Query;
-use super::request::{LATE_MS, Outcome};
+use super::request::{LATE_MS, Outcome, Started};
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
 use super::warnings::Topic;
@@ -29,15 +30,32 @@ pub(crate) trait Extension: Any + Shared {
 
 /// A request that only the store can answer. It has no deny cache, fallback or stats.
 pub(crate) struct StoreRequest {
-    call: Call<Outcome>,
-    /// False if the store has certainly not received it, as when the circuit breaker is open.
+    started: Started,
+    /// False if it was not passed to the store, as when the circuit breaker is open.
     pub(crate) was_sent: bool,
+    /// False if the store has certainly not executed it, and never will.
+    pub(crate) may_have_run: bool,
 }
 
 impl StoreRequest {
+    /// Must not be called again after the result.
     pub(crate) fn poll<T>(&mut self, waker: &Waker) -> Result<Result<Reply, Failure>, Step<T>> {
-        let Outcome { reply, failure } = self.call.poll(waker).answer()?;
+        let Outcome { reply, failure } = match &mut self.started {
+            Started::Done(outcome) => outcome.clone(),
+            Started::Sent(request) => {
+                let outcome = request.poll(waker).or_else(Step::answer)?;
+                self.may_have_run = request.may_have_run;
+                outcome
+            }
+        };
         Ok(failure.map_or(Ok(reply), Err))
+    }
+
+    /// For a put or a release that has timed out. Its late result is read once this value is dropped.
+    pub(crate) fn notify_when_freed(&mut self, on_freed: OnFreed) {
+        if let Started::Sent(request) = &mut self.started {
+            request.notify_when_freed(on_freed);
+        }
     }
 }
 
@@ -77,10 +95,33 @@ impl Supervisor {
     }
 
     fn store_request(self: &Arc<Self>, query: Query<KeyRef<'_>>, mode: Mode) -> StoreRequest {
-        match self.query(query, None, mode).into_done() {
-            Ok(outcome) => StoreRequest { call: Call::done(outcome), was_sent: !self.is_remote() },
-            Err(call) => StoreRequest { call, was_sent: true },
+        if !self.is_remote() {
+            let started = Started::Done(self.request_directly(query, None, mode));
+            return StoreRequest { started, was_sent: true, may_have_run: true };
         }
+        let started = self.start_request(query, None, mode);
+        let was_sent = matches!(started, Started::Sent(_));
+        StoreRequest { started, was_sent, may_have_run: was_sent }
+    }
+
+    /// Returns whether checks of a key may be shed.
+    pub(crate) fn is_shedding(&self, key: KeyRef<'_>) -> bool {
+        let key_hash = self.key_hash(key);
+        Breaker::new(self, Some(key), key_hash).health.load.is_shedding(key_hash, self.steady_ms())
+    }
+
+    /// Returns how many tombstones the server of a key may be sent at once. Rollbacks make tombstones unnecessary, so they
+    /// have the share first.
+    pub(crate) fn tombstone_share(&self, key: KeyRef<'_>) -> usize {
+        let health = Breaker::new(self, Some(key), None).health;
+        if health.rollbacks.has_queued() {
+            return 1;
+        }
+        health.load.cleanup_share(self.settings.deadline_ms, self.steady_ms())
+    }
+
+    fn key_hash(&self, key: KeyRef<'_>) -> Option<u64> {
+        Ticket::new(self, Query::Apply(Operation::Remaining(key)), 0, false, Mode::Immediate).key_hash()
     }
 
     /// Returns the denial of a view whose limit is 0.
@@ -104,8 +145,7 @@ impl Supervisor {
     }
 
     fn report(&self, key: KeyRef<'_>, topic: Topic, failure: &Failure, effect: &str) {
-        let ticket = Ticket::new(self, Query::Apply(Operation::Remaining(key)), 0, false, Mode::Immediate);
-        let breaker = Breaker::new(self, Some(key), ticket.key_hash());
+        let breaker = Breaker::new(self, Some(key), self.key_hash(key));
         self.queue_warning(topic, effect, failure, &breaker.health, topic != Topic::Refund);
         self.emit_warnings();
     }

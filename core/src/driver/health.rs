@@ -1,7 +1,9 @@
 //! The evidence about one server: its replies, failures and timeouts. It tells a busy server from a failed one.
 
 use super::error::Failure;
+use super::load::Load;
 use super::names::decimal;
+use super::rollbacks::Rollbacks;
 use super::staleness::Staleness;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::string::{String, ToString};
@@ -34,6 +36,8 @@ pub struct Health {
     /// server would look dead to calls that do not overlap. It is read without the lock.
     late_latency_ms: AtomicU64,
     thaws: AtomicU64,
+    pub(super) load: Load,
+    pub(super) rollbacks: Rollbacks,
 }
 
 #[derive(Default)]

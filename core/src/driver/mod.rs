@@ -1,7 +1,7 @@
 //! What all stores have in common: the rules for a store that is slow or has failed.
 //!
 //! Start with `request.rs`, which has the whole path of an operation. Each rule on that path has one owner: `deny_cache`,
-//! `breaker` and `fallback`. `check`, `wait`, `many`, `all` and `ready` compose calls from such requests.
+//! `breaker`, `load` and `fallback`. `check`, `wait`, `many`, `all` and `ready` compose calls from such requests.
 //!
 //! This module is for stores and bindings. It is no part of the released interface. It does no I/O, starts no timer, and
 //! reads the time from a [`Clock`](crate::Clock) that it is given.
@@ -22,11 +22,13 @@ mod extension;
 mod fallback;
 mod function;
 mod health;
+mod in_flight;
 #[cfg(feature = "std")]
 mod in_memory;
 mod key_rows;
 mod late_grants;
 mod limit;
+mod load;
 mod log_throttle;
 mod many;
 mod member;
@@ -37,6 +39,7 @@ mod query;
 mod ready;
 mod request;
 mod resend;
+mod rollbacks;
 mod settings;
 mod staleness;
 mod stored_key;

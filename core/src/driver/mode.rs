@@ -1,5 +1,7 @@
 //! Who sends a request. That decides how long it may take, and what happens if the store fails.
 
+use crate::operation::Operation;
+
 /// How long a request may go on after the timeout of its call, unless the deadline is shorter.
 const OVERTIME_MS: u64 = 1_000;
 
@@ -45,6 +47,12 @@ impl Mode {
     /// Returns whether a request of the application waits for the result. Other work can be frozen before it ends.
     pub(super) fn keeps_process_awake(self) -> bool {
         matches!(self, Mode::Immediate | Mode::Waiting { .. } | Mode::LeaseAttempt { .. })
+    }
+
+    /// Returns whether an overloaded store may be spared the request: it is of no use once its caller has left.
+    pub(super) fn can_shed<K>(self, operation: &Operation<K>) -> bool {
+        matches!(self, Mode::Immediate | Mode::Waiting { .. } | Mode::LeaseAttempt { .. })
+            && matches!(operation, Operation::Decide { .. } | Operation::Remaining(_))
     }
 
     /// Returns whether the fallback and the deny cache may answer in the place of the store.

@@ -3,33 +3,37 @@
 //! 1. The process answers it, if it needs no store.
 //! 2. The deny cache repeats a recent denial.
 //! 3. The circuit breaker fails it at once, if its server has failed.
-//! 4. It is sent, and the caller waits for the reply until the deadline.
-//! 5. The breaker and the deny cache see the result. Without a reply, the fallback answers.
-//! 6. If the caller has stopped waiting, a background task reads the reply, and rolls back a grant.
+//! 4. A check is shed, if its server is too overloaded to answer it in time.
+//! 5. It is sent, and the caller waits for the reply until the deadline.
+//! 6. The breaker and the deny cache see the result. Without a reply, the fallback answers.
+//! 7. If the caller has stopped waiting, a background task reads the reply, and rolls back a grant.
+//!
+//! The last two steps are in `in_flight.rs`.
 
 use super::backend::{Sent, Times, task_of};
-use super::breaker::Breaker;
 use super::call::{Call, Step, Work};
 use super::deny_cache::Ticket;
 use super::error::Failure;
+use super::in_flight::{InFlight, OnFreed};
+use super::load::Candidate;
 use super::mode::Mode;
-use super::query::{LeaseAction, LeaseId, Query};
+use super::query::Query;
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
-use crate::decision::{DecidedBy, Decision};
-use crate::key::{AsKey, KeyRef, OwnedKey};
+use crate::decision::DecidedBy;
+use crate::key::KeyRef;
 use crate::operation::{Operation, Reply};
-use crate::queue::Hold;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
-use core::mem;
 use core::task::Waker;
 
 /// How long a background task waits for a reply.
 pub(super) const LATE_MS: u64 = 10_000;
-const TIMED_OUT: &str = "no answer before the timeout";
+pub(super) const TIMED_OUT: &str = "no answer before the timeout";
+const SHED: &str = "the call was not sent, because earlier calls were answered late";
 
 /// A reply, and the failure that made it degraded.
+#[derive(Clone)]
 pub(super) struct Outcome {
     pub(super) reply: Reply,
     pub(super) failure: Option<Failure>,
@@ -41,8 +45,14 @@ impl From<Reply> for Outcome {
     }
 }
 
+/// A request before its first poll.
+pub(super) enum Started {
+    Done(Outcome),
+    Sent(Box<Request>),
+}
+
 /// A caller that waits for a reply.
-struct Request {
+pub(super) struct Request {
     /// Moves to a background task when the caller stops waiting.
     in_flight: Option<InFlight>,
     /// `None` once the store has ended the request.
@@ -51,26 +61,11 @@ struct Request {
     began_ms: u64,
     /// When the caller stops waiting, even for a store that is only busy.
     ends_ms: u64,
-}
-
-/// The part of a request that outlives its caller.
-struct InFlight {
-    supervisor: Arc<Supervisor>,
-    operation: Operation<OwnedKey>,
-    at_ms: Option<u64>,
-    mode: Mode,
-    ticket: Ticket,
-    breaker: Breaker,
-    /// Whether a reply or a failure has been handled. A reply can still follow a timeout.
-    is_settled: bool,
-    /// The decision that allowed the caller without the store. Then a late grant stays, because the work is done.
-    stand_in: Option<Decision>,
-    /// Whether the limit's late grants have an entry for this request that still waits for its reply.
-    is_expected: bool,
-    /// Set for a [`Query::Lease`], whose grant is released by its ID.
-    lease_id: Option<LeaseId>,
-    /// For a rollback: it shows other calls that permits are on their way back.
-    hold: Option<Hold>,
+    /// False for a rollback while the circuit breaker is open.
+    is_awaited: bool,
+    has_missed_deadline: bool,
+    /// False once the store has reported that it did not execute the request.
+    pub(super) may_have_run: bool,
 }
 
 impl Supervisor {
@@ -94,6 +89,14 @@ impl Supervisor {
     }
 
     fn request_remotely(self: &Arc<Self>, query: Query<KeyRef<'_>>, at_ms: Option<u64>, mode: Mode) -> Call<Outcome> {
+        match self.start_request(query, at_ms, mode) {
+            Started::Done(outcome) => Call::done(outcome),
+            Started::Sent(request) if request.is_awaited => Call::boxed(request),
+            Started::Sent(_) => Call::done(Reply::Count(0).into()),
+        }
+    }
+
+    pub(super) fn start_request(self: &Arc<Self>, query: Query<KeyRef<'_>>, at_ms: Option<u64>, mode: Mode) -> Started {
         let (operation, has_own_time) = (query.operation(), at_ms.is_some());
         let (at_ms, now_ms) = (at_ms.or_else(|| self.given_time_ms()), self.limit.clock.now_ms());
         self.limit.late_grants.sweep(now_ms);
@@ -101,28 +104,16 @@ impl Supervisor {
             self.return_unused(*key, unused, at_ms);
         }
         if let Some(reply) = self.answer_in_process(query, at_ms) {
-            return Call::done(reply.into());
+            return Started::Done(reply.into());
         }
 
         let mut ticket = Ticket::new(self, query, at_ms.unwrap_or(now_ms), has_own_time, mode);
         let locks_out = self.lockout_ms(mode).is_some();
         let max_age_ms = (!has_own_time && mode.has_fallback()).then_some(self.settings.refusal_memory_ms);
         if let Some(denial) = self.limit.deny_cache.lookup(&mut ticket, operation, max_age_ms, locks_out) {
-            return Call::done(Reply::Decision(denial).into());
+            return Started::Done(Reply::Decision(denial).into());
         }
-        let mut in_flight = InFlight {
-            supervisor: Arc::clone(self),
-            operation: operation.map(OwnedKey::new),
-            at_ms,
-            mode,
-            breaker: Breaker::new(self, operation.key().copied(), ticket.key_hash()),
-            ticket,
-            is_settled: false,
-            stand_in: None,
-            is_expected: false,
-            lease_id: if let Query::Lease { id, .. } = query { Some(id) } else { None },
-            hold: None,
-        };
+        let mut in_flight = InFlight::new(self, query, at_ms, mode, ticket);
 
         let (deadline_ms, timeout_ms) = (self.settings.deadline_ms, mode.timeout_ms(self.settings.deadline_ms));
         let rejection = match mode {
@@ -135,7 +126,7 @@ impl Supervisor {
             }),
         };
         if let Some(failure) = rejection {
-            return Call::done(in_flight.finish(Err(failure)));
+            return Started::Done(in_flight.finish(Err(failure)));
         }
 
         let ends_ms = now_ms.saturating_add(timeout_ms);
@@ -144,6 +135,13 @@ impl Supervisor {
             Mode::Rollback { .. } | Mode::LeaseRelease { is_last_try: true } => now_ms + LATE_MS,
             Mode::Immediate | Mode::Waiting { .. } | Mode::Resend { .. } => ends_ms.min(now_ms + deadline_ms),
         };
+        let useful_ms = mode.can_shed(&operation).then(|| timeout_ms.min(LATE_MS.max(deadline_ms)));
+        let candidate = Candidate { key_hash: in_flight.ticket.key_hash(), deadline_ms, send_until_ms, useful_ms };
+        let Some(position) = in_flight.breaker.health.load.admit(candidate, now_ms) else {
+            return Started::Done(in_flight.finish(Err(Failure::Busy(SHED.into()))));
+        };
+        in_flight.position = Some(position);
+
         let is_awaited = !matches!(mode, Mode::Rollback { .. }) || !in_flight.breaker.is_open(deadline_ms, now_ms);
         if let (Mode::Rollback { .. }, Some(key), true) = (mode, operation.key(), is_awaited) {
             in_flight.hold.insert(self.limit.queue.hold(*key)).will_return();
@@ -153,9 +151,17 @@ impl Supervisor {
             in_flight.expect_late_grant();
         }
         in_flight.breaker.sending(now_ms);
-        let sent = self.backend.send(in_flight.ticket.to_query(query), Times { at_ms, deadline_ms, send_until_ms });
-        let request = Request { in_flight: Some(in_flight), sent: Some(sent), began_ms: now_ms, ends_ms };
-        if is_awaited { Call::running(request) } else { Call::done(Reply::Count(0).into()) }
+        let times = Times { at_ms, deadline_ms, send_until_ms: position.send_until_ms };
+        let sent = self.backend.send(in_flight.ticket.to_query(query), times);
+        Started::Sent(Box::new(Request {
+            in_flight: Some(in_flight),
+            sent: Some(sent),
+            began_ms: now_ms,
+            ends_ms,
+            is_awaited,
+            has_missed_deadline: false,
+            may_have_run: true,
+        }))
     }
 
     /// Does the part of an operation that concerns this process. Returns the reply if the store is not needed.
@@ -186,6 +192,19 @@ impl Supervisor {
     }
 }
 
+impl Request {
+    /// Returns its number among the requests to its server.
+    pub(super) fn number(&self) -> Option<u64> {
+        Some(self.in_flight.as_ref()?.position?.number)
+    }
+
+    pub(super) fn notify_when_freed(&mut self, on_freed: OnFreed) {
+        if let Some(in_flight) = &mut self.in_flight {
+            in_flight.on_freed = Some(on_freed);
+        }
+    }
+}
+
 impl Work<Outcome> for Request {
     fn poll(&mut self, waker: &Waker) -> Result<Outcome, Step<Outcome>> {
         let Some(in_flight) = &mut self.in_flight else { return Err(Step::Sleep(None)) };
@@ -207,7 +226,9 @@ impl Work<Outcome> for Request {
         };
         if let Some(result) = result {
             self.sent = None;
+            self.may_have_run = result.as_ref().err().is_none_or(Failure::may_have_run);
             breaker.observe(&result, now_ms);
+            in_flight.observe_load(&result, self.has_missed_deadline, now_ms);
             // If the caller polls after its deadline, it was stalled, and the delay says nothing about the store.
             if result.is_ok() && now_ms < self.began_ms + deadline_ms {
                 breaker.measure(deadline_ms, now_ms);
@@ -245,6 +266,10 @@ impl Work<Outcome> for Request {
             return Ok(in_flight.finish(result));
         }
         if now_ms >= self.began_ms + deadline_ms {
+            self.has_missed_deadline = true;
+            if let Some(position) = &in_flight.position {
+                breaker.health.load.timed_out(position, now_ms);
+            }
             let lacks_evidence = supervisor.backend.executor().loses_late_replies();
             #[cfg(feature = "std")]
             let lacks_evidence = lacks_evidence || supervisor.backend.executor().is_function_idle();
@@ -290,113 +315,5 @@ impl Drop for Request {
         in_flight.expect_late_grant();
         let task = Box::pin(async move { in_flight.finish_late(reply.await) });
         backend.executor().spawn(task, LATE_MS.max(settings.deadline_ms));
-    }
-}
-
-impl InFlight {
-    /// Returns the time of the decision. A user's clock was read into `at_ms`, so a background task never calls it.
-    fn now_ms(&self) -> u64 {
-        self.at_ms.unwrap_or_else(|| self.supervisor.limit.clock.now_ms())
-    }
-
-    /// Tracks a check whose grant may come after its caller has left. Unless that was allowed, the key gets a hold.
-    fn expect_late_grant(&mut self) {
-        if self.lease_id.is_some() {
-            return;
-        }
-        let (limit, operation) = (&self.supervisor.limit, self.ticket.to_send(self.operation.map(|key| key)));
-        let Operation::Decide { key, take: true, .. } = operation else { return };
-        if let Some(stand_in) = self.stand_in {
-            if mem::replace(&mut self.is_expected, true) {
-                limit.late_grants.arrive(self.ticket.number, None);
-            }
-            limit.late_grants.expect(self.ticket.number, key, stand_in, None, limit.clock.now_ms());
-        } else if self.supervisor.reads_late_replies() && !mem::replace(&mut self.is_expected, true) {
-            let hold = Some(limit.queue.hold_late(key.as_key()));
-            limit.late_grants.expect(self.ticket.number, key, Decision::default(), hold, limit.clock.now_ms());
-        }
-    }
-
-    /// Returns what the caller gets.
-    fn finish(&mut self, result: Result<Reply, Failure>) -> Outcome {
-        let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
-        let now_ms = self.now_ms();
-        supervisor.observe(operation, &self.ticket, result.as_ref().ok(), now_ms);
-        let outcome = match result {
-            Ok(reply) => {
-                let has_written = self.ticket.to_send(operation).has_written(&reply);
-                supervisor.queue_store_warnings();
-                supervisor.catch_up(self.at_ms, self.mode, has_written.then_some(&self.breaker.health));
-                self.ticket.to_return(reply, now_ms)
-            }
-            Err(failure) => {
-                self.breaker.probe_if_open(supervisor, operation.key().copied());
-                supervisor.fall_back(operation, now_ms, self.mode, failure, &self.breaker.health)
-            }
-        };
-        (self.is_settled, self.hold) = (true, None);
-        if let (Operation::Decide { take: true, .. }, Reply::Decision(decision)) = (operation, outcome.reply) {
-            self.stand_in = Some(decision).filter(|decision| decision.is_allowed() && decision.degraded);
-        }
-        outcome
-    }
-
-    /// Handles a result that has no caller any more. This may run on a thread of the store, so it calls no user code.
-    fn finish_late(mut self, result: Result<Reply, Failure>) {
-        let arrived_ms = self.supervisor.limit.clock.now_ms();
-        self.breaker.observe_late(&result, arrived_ms);
-        let reply = match result {
-            Ok(reply) => reply,
-            Err(failure) => return self.abandon(&failure),
-        };
-        self.breaker.measure(self.supervisor.settings.deadline_ms, arrived_ms);
-        self.is_settled = true;
-        let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
-        supervisor.observe(operation, &self.ticket, Some(&reply), self.now_ms());
-        if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation) {
-            if let Some(id) = self.lease_id {
-                // Its sender has queued a release, but only a store with connections has a timer to send that.
-                let is_unused = matches!(self.mode, Mode::LeaseAttempt { .. }) && reply.decision().is_allowed();
-                if is_unused && !supervisor.profile.transport.has_connections() {
-                    let release = Query::Lease { key, id, action: LeaseAction::Drop };
-                    drop(supervisor.query(release, self.at_ms, Mode::LeaseRelease { is_last_try: true }));
-                }
-            } else if self.stand_in.is_none() {
-                supervisor.discard(key, reply.decision(), self.at_ms);
-            } else if mem::take(&mut self.is_expected)
-                && let Some(unused) = supervisor.limit.late_grants.arrive(self.ticket.number, Some(reply.decision()))
-            {
-                supervisor.return_unused(key, unused, self.at_ms);
-            }
-        }
-        if let Mode::Resend { followers } = self.mode {
-            supervisor.resent(true, followers, self.at_ms);
-        }
-    }
-
-    /// Handles the failure of a request whose caller has cancelled it: a write still has to reach the fallback.
-    fn abandon(&mut self, failure: &Failure) {
-        if !mem::replace(&mut self.is_settled, true) {
-            let (supervisor, operation) = (&self.supervisor, self.operation.map(OwnedKey::as_key));
-            let now_ms = self.now_ms();
-            supervisor.observe(operation, &self.ticket, None, now_ms);
-            supervisor.keep_missed_write(operation, now_ms, self.mode, failure, &self.breaker.health);
-            if let Mode::Resend { .. } = self.mode {
-                supervisor.resent(false, 0, self.at_ms);
-            }
-        }
-    }
-}
-
-impl Drop for InFlight {
-    fn drop(&mut self) {
-        // Checked here too, so that a settled request allocates no message.
-        if !self.is_settled {
-            self.abandon(&Failure::Silence(TIMED_OUT.into()));
-        }
-        if self.is_expected {
-            self.supervisor.limit.late_grants.arrive(self.ticket.number, None);
-        }
-        self.supervisor.limit.deny_cache.release(&self.ticket);
     }
 }

@@ -16,6 +16,7 @@ mod history;
 mod invariants;
 mod leases;
 mod network;
+mod overload;
 mod random;
 mod scenario;
 mod seeds;

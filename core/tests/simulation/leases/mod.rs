@@ -13,7 +13,7 @@ mod process;
 mod releases;
 mod rules;
 mod store;
-mod task;
+pub(crate) mod task;
 mod trace;
 mod waiting;
 mod world;

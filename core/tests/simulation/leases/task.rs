@@ -45,21 +45,21 @@ impl<T: 'static> Driven<T> {
 }
 
 /// The sending end of a one-shot channel.
-pub(super) struct Sender<T>(Arc<Mutex<(Option<T>, Waker)>>);
+pub(crate) struct Sender<T>(Arc<Mutex<(Option<T>, Waker)>>);
 
 impl<T> Sender<T> {
-    pub(super) fn send(self, value: T) {
+    pub(crate) fn send(self, value: T) {
         let mut slot = self.0.lock().unwrap();
         slot.0 = Some(value);
         slot.1.wake_by_ref();
     }
 
-    pub(super) fn has_receiver(&self) -> bool {
+    pub(crate) fn has_receiver(&self) -> bool {
         Arc::strong_count(&self.0) > 1
     }
 }
 
-pub(super) fn channel<T: Send + 'static>() -> (Sender<T>, Task<T>) {
+pub(crate) fn channel<T: Send + 'static>() -> (Sender<T>, Task<T>) {
     let slot = Arc::new(Mutex::new((None, Waker::noop().clone())));
     let sender = Sender(Arc::clone(&slot));
     let receiver = poll_fn(move |context| {

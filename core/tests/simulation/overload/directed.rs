@@ -1,0 +1,171 @@
+//! What load shedding must leave alone, and how cleanup is paced.
+
+use super::client::Store;
+use super::world::{Setup, World};
+use crate::random::Random;
+use ratelimit_core::driver::{Member, OnFailure, Operation};
+use ratelimit_core::{AsKey, DecidedBy};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+const SMALL: Setup = Setup {
+    store: Store::Redis,
+    processes: 1,
+    capacity: 100,
+    distance_ms: 1,
+    on_failure: OnFailure::Deny,
+    job_ms: None,
+    keys: u64::MAX,
+};
+const LARGE: Setup = Setup { capacity: 50_000, ..SMALL };
+
+fn world(setup: Setup) -> World {
+    World::new(setup, Random(1))
+}
+
+/// Returns the percentage that the store decides of so many calls at once.
+fn burst(world: &mut World, calls: u64) -> usize {
+    let began_ms = world.runtime.now_ms();
+    for key in 0..calls {
+        world.call(key.to_string());
+    }
+    world.runtime.run_for(1_000);
+    world.share(&(began_ms..began_ms + 1))
+}
+
+fn steady(world: &mut World, per_second: u64, seconds: u64) -> usize {
+    let period = world.traffic(per_second, seconds);
+    world.traffic(per_second, 1);
+    world.share(&period)
+}
+
+#[test]
+fn a_healthy_store_sheds_no_burst() {
+    for distance_ms in [1, 600] {
+        let mut world = world(Setup { distance_ms, ..LARGE });
+        assert_eq!([burst(&mut world, 10_000), steady(&mut world, 5, 2), burst(&mut world, 10_000)], [100; 3]);
+    }
+}
+
+#[test]
+fn a_slow_login_starts_no_shedding() {
+    for distance_ms in [1, 600] {
+        let mut world = world(Setup { distance_ms, ..LARGE });
+        world.server().stall_until(1_900 - distance_ms);
+        world.traffic(100, 2);
+        assert_eq!(burst(&mut world, 2_000), 100);
+    }
+}
+
+#[test]
+fn a_distant_store_recovers() {
+    for distance_ms in [600, 800] {
+        let mut world = world(Setup { distance_ms, capacity: 400, on_failure: OnFailure::Local, ..SMALL });
+        assert!(steady(&mut world, 800, 4) < 60);
+        world.traffic(280, 10);
+        assert_eq!(steady(&mut world, 280, 5), 100, "{distance_ms}");
+    }
+}
+
+#[test]
+fn shedding_ends_for_a_store_that_stays_slower_than_it_was() {
+    for (distance_ms, seconds) in [(600, 6), (850, 33)] {
+        let mut world = world(LARGE);
+        world.traffic(100, 1);
+        world.server().distance_ms = 1_200;
+        world.traffic(100, 5);
+        world.server().distance_ms = distance_ms;
+        world.traffic(100, seconds);
+        assert_eq!(steady(&mut world, 100, 5), 100, "{distance_ms}");
+    }
+}
+
+#[test]
+fn a_slow_key_gets_no_other_key_shed() {
+    let mut world = world(Setup { store: Store::Through, keys: 1, ..LARGE });
+    world.server().slow_key = Some(("0".into(), 2_000));
+    for _ in 0..10 {
+        world.traffic(100, 4);
+        world.call("other".into());
+    }
+    assert!(world.calls().iter().all(|call| call.decision.degraded == (call.key == "0")));
+}
+
+#[test]
+fn writes_are_not_shed() {
+    let mut world = world(SMALL);
+    world.traffic(200, 8);
+    let limiter = Arc::clone(&world.processes[0].limiter);
+    for _ in 0..50 {
+        drop(limiter.start_valid(Operation::Charge { key: "ada".as_key(), cost: 1 }, None));
+    }
+    assert_eq!(burst(&mut world, 10), 0);
+    world.traffic(200, 2);
+    assert_eq!(world.used("ada"), 50);
+}
+
+#[test]
+fn waiting_calls_keep_waiting_in_their_order() {
+    for store in [Store::Redis, Store::Through, Store::Postgres { batch: 20 }, Store::Swap] {
+        let mut world = world(Setup { store, on_failure: OnFailure::Local, ..SMALL });
+        let served = Arc::new(Mutex::new(Vec::new()));
+        for number in 0..10 {
+            let member = Member::Stored(Arc::clone(&world.processes[0].limiter));
+            let wait = world.runtime.finish(member.wait("ada".as_key(), 1, Some(Duration::from_secs(60))));
+            let served = Arc::clone(&served);
+            world.runtime.start(async move {
+                let decision = wait.await.unwrap();
+                assert!(decision.is_allowed() && decision.decided_by == DecidedBy::Store, "{store:?}: {decision:?}");
+                served.lock().unwrap().push(number);
+            });
+            world.traffic(200, 1);
+        }
+        world.traffic(70, 10);
+        assert_eq!(*served.lock().unwrap(), Vec::from_iter(0..10), "{store:?}");
+    }
+}
+
+#[test]
+fn rollbacks_neither_starve_nor_crowd_out_checks() {
+    let mut world = world(SMALL);
+    burst(&mut world, 400);
+    world.runtime.run_for(4_000);
+    assert!(steady(&mut world, 70, 1) >= 99);
+    world.traffic(125, 25);
+    assert!((100..400).all(|key| world.used(&key.to_string()) == 0));
+}
+
+#[test]
+fn an_attempt_that_was_never_sent_leaves_no_tombstone() {
+    let mut world = world(Setup { store: Store::Postgres { batch: 64 }, job_ms: Some(50), keys: 1, ..LARGE });
+    world.server().stall_until(3_000);
+    world.traffic(500, 5);
+    assert!(world.server().tombstones <= 1, "only the first attempt had left the process");
+    world.runtime.run_for(100);
+    assert_eq!(world.used("0"), 0);
+}
+
+#[test]
+fn late_leases_are_released_once() {
+    for store in [Store::Redis, Store::Through] {
+        let mut world = world(Setup { store, job_ms: Some(50), ..SMALL });
+        let _keeps_renewer_running = world.hold("ada");
+        burst(&mut world, 400);
+        world.runtime.run_for(9_000);
+        assert!((0..400).all(|key| world.used(&key.to_string()) == 0), "{store:?}");
+        let operations = world.server().work_us / 10_000;
+        assert!(operations < 880, "{store:?}: {operations}");
+    }
+}
+
+#[test]
+fn thousands_of_releases_follow_an_outage_within_a_second() {
+    let world = world(Setup { job_ms: Some(0), ..LARGE });
+    let leases = Vec::from_iter((0..3_000).map(|number| world.hold(&(number % 100).to_string())));
+    world.server().distance_ms = 50;
+    world.server().stall_until(world.runtime.now_ms() + 3_000);
+    world.runtime.run_for(2_000);
+    drop(leases);
+    world.runtime.run_for(2_000);
+    assert!((0..100).all(|key| world.used(&key.to_string()) == 0));
+}
