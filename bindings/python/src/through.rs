@@ -4,6 +4,7 @@
 use crate::call::{PendingCall, PollCall};
 use crate::outbox::{Job, Outbox};
 use pyo3::prelude::*;
+use ratelimit_core::Clock;
 use ratelimit_core::driver::{Executor, Step, Task};
 use ratelimit_core::queue::timeout_ms;
 use ratelimit_redis_script::errors::NOT_SENT;
@@ -33,10 +34,14 @@ pub(crate) struct Client {
 
 impl ratelimit_redis_script::Client for Client {
     fn send(&self, args: Vec<String>) -> Task<CommandReply> {
+        self.send_until(args, u64::MAX)
+    }
+
+    fn send_until(&self, args: Vec<String>, send_until_ms: u64) -> Task<CommandReply> {
         let (outbox, deadline) = (self.outbox.clone(), self.deadline);
         let slots = outbox.slots();
         Box::pin(async move {
-            let slot = acquire_slot(Arc::clone(&slots), deadline).await.ok_or(NOT_SENT)?;
+            let slot = acquire_slot(Arc::clone(&slots), deadline, send_until_ms).await.ok_or(NOT_SENT)?;
             let (sender, reply) = oneshot::channel();
             // Only half of the slots get the whole grace period, so a silent shard cannot hold all of them for that long.
             let has_room = 2 * (slots.available_permits() + 1) > outbox.max_concurrency.map_or(0, usize::from);
@@ -63,14 +68,16 @@ impl Executor for Client {
     }
 }
 
-/// Waits for a free slot. It gives up just before the caller's deadline, so that the wait does not count as a timeout of
-/// the server. A stale background command gives up earlier, so that it does not delay newer ones.
-async fn acquire_slot(slots: Arc<Semaphore>, deadline: Duration) -> Option<OwnedSemaphorePermit> {
+/// Takes a free slot, or waits for one until `send_until_ms`. A caller also gives up just before its deadline, so that the
+/// wait does not count as a timeout of the server.
+async fn acquire_slot(slots: Arc<Semaphore>, deadline: Duration, send_until_ms: u64) -> Option<OwnedSemaphorePermit> {
     let (mut slot, mut started) = (pin!(slots.acquire_owned()), None::<Instant>);
     poll_fn(|context| {
-        let timeout = if IS_BACKGROUND.get() { deadline / 2 } else { deadline - deadline / 10 };
-        if started.is_some_and(|started| started.elapsed() >= timeout) {
-            return Poll::Ready(None);
+        if let Some(started) = started {
+            let is_near_deadline = !IS_BACKGROUND.get() && started.elapsed() >= deadline - deadline / 10;
+            if is_near_deadline || Clock::system().now_ms() >= send_until_ms {
+                return Poll::Ready(None);
+            }
         }
         started.get_or_insert_with(Instant::now);
         slot.as_mut().poll(context).map(Result::ok)

@@ -25,6 +25,12 @@ pub trait Client: Executor + Shared {
     /// Each command is `EVAL` or `EVALSHA` with one key, its fourth word. Each reply is ASCII, and never valid JSON.
     fn send(&self, command: Vec<String>) -> Task<Result<String, String>>;
 
+    /// Like `send`. A client with a queue of its own fails a command that is still there at `send_until_ms` with
+    /// [`NOT_SENT`].
+    fn send_until(&self, command: Vec<String>, _send_until_ms: u64) -> Task<Result<String, String>> {
+        self.send(command)
+    }
+
     /// Returns this process's wall clock as Unix time. It tells whether the server's clock is the wrong one.
     fn wall_clock_ms(&self) -> u64;
 
@@ -52,25 +58,26 @@ struct Through {
 }
 
 impl Through {
-    fn query(self, key: String, request: ScriptRequest) -> Task<Result<Reply, Failure>> {
+    fn query(self, key: String, request: ScriptRequest, send_until_ms: u64) -> Task<Result<Reply, Failure>> {
         // The alias of a key that is not UTF-8 makes the script use an undeclared key, which key locking forbids.
         let form = if self.client.allows_key_locking() && key.ends_with('}') { &KEY_LOCKING } else { &PLAIN };
         let source = if request.is_lease() { form.lease_source() } else { form.source(self.script.parts) };
         // The first call carries the source, so that a burst behind it need not be retried.
         let with_text = !source.was_sent.swap(true, Relaxed) || self.forbids_hashes.load(Relaxed);
-        let response = self.run(source, with_text, &key, request);
+        let response = self.client.send_until(self.command(source, with_text, &key, request), send_until_ms);
         Box::pin(async move {
             let mut response = response.await.map_err(failure);
             if response.as_ref().is_err_and(|failure| !with_text && self.needs_text(failure.cause())) {
-                response = self.run(source, true, &key, request).await.map_err(failure);
+                let command = self.command(source, true, &key, request);
+                response = self.client.send_until(command, send_until_ms).await.map_err(failure);
             }
             self.script.plain_reply(request, &response?).ok_or_else(|| failure(UNEXPECTED_REPLY.into()))
         })
     }
 
-    fn run(&self, source: &Source, with_text: bool, key: &str, request: ScriptRequest) -> Task<Result<String, String>> {
+    fn command(&self, source: &Source, with_text: bool, key: &str, request: ScriptRequest) -> Vec<String> {
         let (name, script) = if with_text { ("EVAL", &source.text) } else { ("EVALSHA", &source.hash) };
-        self.client.send(command(name, script, key, &self.script.plain_argument(request, self.client.wall_clock_ms())))
+        command(name, script, key, &self.script.plain_argument(request, self.client.wall_clock_ms()))
     }
 
     /// Returns whether an error shows that the script did not run. After any other one the call may have been counted.
@@ -93,7 +100,9 @@ impl Backend for Through {
     fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
         let prefix = &self.script.prefix;
         match self.script.plan(query, times.at_ms) {
-            Plan::Run(key, request) => Sent::Later(self.clone().query(key::plain_name(prefix, key), request)),
+            Plan::Run(key, request) => {
+                Sent::Later(self.clone().query(key::plain_name(prefix, key), request, times.send_until_ms))
+            }
             Plan::Clear => Sent::Later(Box::pin(clear(self.client.clone(), prefix.clone()))),
             Plan::Nothing => Sent::Done(Ok(Reply::Count(0))),
         }
