@@ -64,6 +64,10 @@ simulate: export SEEDS := $(or $(SEEDS),$(if $(RATELIMIT_SEED),1,100000))
 simulate: ## Simulate store failures and leases with 100,000 new seeds, or SEEDS of them. RATELIMIT_SEED repeats one
 	$(CARGO) test --locked --release $(CORE) --test simulation -- invariants leases::seeded
 
+simulate-overload: export SEEDS := $(or $(SEEDS),$(if $(RATELIMIT_SEED),1,5000))
+simulate-overload: ## Simulate overloads and the recovery with 5,000 new seeds, or SEEDS of them
+	$(CARGO) test --locked --release $(CORE) --test simulation -- overload
+
 simulate-cluster: export SIMULATIONS := $(or $(SIMULATIONS),5000)
 simulate-cluster: ## Simulate 5,000 clusters with faults, or as many as SIMULATIONS says
 	$(CARGO) test --locked --release --package ratelimit-cluster --lib simulation

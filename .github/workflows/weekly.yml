@@ -42,7 +42,7 @@ jobs:
       - if: ${{ !cancelled() }}
         run: |
           first=$SRANDOM
-          make --keep-going simulate simulate-cluster test-peers-python test-peers-javascript \
+          make --keep-going simulate simulate-overload simulate-cluster test-peers-python test-peers-javascript \
             SEEDS=5000 SIMULATIONS="$first..$((first + 1000))" ARGS="--first $first"
       - if: failure()
         uses: actions/upload-artifact@v7

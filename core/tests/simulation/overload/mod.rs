@@ -73,8 +73,9 @@ fn random_setup(random: &mut Random, has_jobs: bool) -> (Setup, u64) {
 }
 
 #[allow(clippy::print_stdout, reason = "the report of a failing seed")]
-fn simulate(seed: u64, has_jobs: bool) {
+fn simulate(seed: u64) {
     let mut random = Random(seed);
+    let has_jobs = random.one_in(2);
     let (setup, capacity) = random_setup(&mut random, has_jobs);
     let event = random.pick(&[Event::Spike, Event::TenfoldSpike, Event::Stall, Event::Sustained]);
     let operations_per_call = if has_jobs { 2 } else { 1 };
@@ -142,11 +143,6 @@ fn has_no_orphans(world: &World) -> bool {
 }
 
 #[test]
-fn a_rate_limit_recovers() {
-    seeds::run(0..sample(FIXED_SEEDS), |seed| simulate(seed, false));
-}
-
-#[test]
-fn a_concurrency_limit_recovers() {
-    seeds::run(0..sample(FIXED_SEEDS), |seed| simulate(seed, true));
+fn rate_and_concurrency_limits_recover() {
+    seeds::run(0..sample(FIXED_SEEDS), simulate);
 }
