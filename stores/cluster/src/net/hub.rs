@@ -165,12 +165,12 @@ impl Hub {
     /// Ends a discovery round.
     ///
     /// A round that a pause has interrupted may have timed out with the leader's reply unread, so a new process waits for
-    /// the next one. Once it has run for a whole round in all, each round counts, or frequent pauses could keep it from leading.
+    /// the next one. Once it has searched for a whole round in all, each round counts, or frequent pauses could keep it from leading.
     pub(crate) fn searched(&self, search: Search) {
         self.enter(|state, now| {
             let was_interrupted = search.paused_ms != state.paused_ms;
-            let running_time = Duration::from_millis(now.mono_ms - state.paused_ms);
-            if !was_interrupted || running_time >= SEARCH {
+            let searched_ms = state.running_ms(now) - state.first_search_ms.unwrap_or(0);
+            if !was_interrupted || Duration::from_millis(searched_ms) >= SEARCH {
                 state.step(Input::Searched, now);
             }
         });
@@ -223,6 +223,7 @@ impl Hub {
         self.enter(|state, now| {
             let search = std::mem::take(&mut state.searches).then_some(Search { paused_ms: state.paused_ms });
             if search.is_some() {
+                state.first_search_ms = state.first_search_ms.or(Some(state.running_ms(now)));
                 state.targets.start_again(now.mono_ms);
             }
             let (me, routes) = (self.id, &state.routes);
@@ -351,6 +352,11 @@ mod tests {
     #[test]
     fn a_new_process_leads_only_after_a_round_without_a_pause() {
         let (hub, clock, address) = joining();
+        // Its names take two seconds to resolve.
+        for _ in 0..5 {
+            clock.advance(400).unwrap();
+            hub.tick();
+        }
         for pause_ms in [1_600, 2_300, 60_000] {
             let round = hub.due();
             assert_eq!(round.addresses, [address]);

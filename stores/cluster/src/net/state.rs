@@ -36,6 +36,8 @@ pub(super) struct State {
     pub(super) searches: bool,
     /// The total length of this process's pauses.
     pub(super) paused_ms: u64,
+    /// [`running_ms`](State::running_ms) at the first discovery round.
+    pub(super) first_search_ms: Option<u64>,
     /// Connections that got frames in this step.
     pub(super) written: Vec<Arc<Connection>>,
     pub(super) has_left: bool,
@@ -69,9 +71,15 @@ impl State {
             clock,
             searches: true,
             paused_ms: 0,
+            first_search_ms: None,
             written: Vec::new(),
             has_left: false,
         }
+    }
+
+    /// Returns for how long this process has run, without its pauses.
+    pub(super) fn running_ms(&self, now: Now) -> u64 {
+        now.mono_ms - self.paused_ms
     }
 
     pub(super) fn wake_at_ms(&self) -> u64 {
