@@ -78,4 +78,4 @@ search-web: build-venv-all build-wheel build-npm build-c build-examples ## Send 
 soak: build-wheel ## Pause and kill stores and processes for two minutes; SOAK='--seconds 1200 --seed 7' for more
 	$(TARGET)/python/venv/bin/python tests/soak/soak.py $(SOAK)
 
-.PHONY: search-web soak mutants mutants-driver fuzz miri tsan test-latest msrv host-kills simulate simulate-cluster
+.PHONY: search-web soak mutants mutants-driver fuzz miri tsan test-latest msrv host-kills simulate simulate-overload simulate-cluster

@@ -103,7 +103,7 @@ impl Drop for Attempt {
         if self.places.is_inherited() {
             mem::forget((put, Arc::clone(&self.places)));
         } else if let Some((request, receipt)) = put
-            && request.was_sent
+            && request.may_have_run
         {
             // The put goes first, in case its client only sends it in the background.
             drop(request);

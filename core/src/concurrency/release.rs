@@ -57,7 +57,7 @@ impl Places {
         if self.has_store_timers() || self.schedule.releases.is_empty() || self.schedule.is_running() {
             return;
         }
-        for sent in send_round(self, &self.schedule, PER_REPLY) {
+        for sent in send_round(self, &self.schedule, PER_REPLY, PER_REPLY) {
             drop(AwaitedRelease(Some(sent)));
         }
     }

@@ -160,7 +160,7 @@ impl Places {
 }
 
 /// Sends up to `count` releases that are due, and at least one. Tombstones get only their share of the store.
-pub(super) fn send_round(places: &Arc<Places>, schedule: &Arc<Schedule>, count: usize) -> Vec<Try> {
+pub(super) fn send_round(places: &Arc<Places>, schedule: &Arc<Schedule>, count: usize, last_round: usize) -> Vec<Try> {
     let mut tries = Vec::new();
     let mut sent = 0;
     for number in schedule.releases.due(places.steady_ms()) {
@@ -171,7 +171,8 @@ pub(super) fn send_round(places: &Arc<Places>, schedule: &Arc<Schedule>, count: 
             continue;
         }
         sent += 1;
-        let is_last = sent >= count || (next.is_tombstone() && sent >= places.wide.tombstone_share(next.key()));
+        let is_last =
+            sent >= count || (next.is_tombstone() && sent >= places.wide.tombstone_share(next.key(), last_round));
         tries.push(next);
         if is_last {
             break;
@@ -221,7 +222,7 @@ impl Resender {
             }
             let has_kept_up = self.answered > 0 && !self.was_busy;
             let count = if has_kept_up { PER_ROUND } else { self.answered };
-            let in_flight = send_round(places, schedule, count.min(max_in_flight));
+            let in_flight = send_round(places, schedule, count.min(max_in_flight), self.answered);
             *self = Resender { in_flight, next_round_ms: now_ms + ROUND_MS, answered: 0, was_busy: false };
         }
     }
@@ -232,7 +233,7 @@ impl Resender {
             Ok(failure) => {
                 match failure {
                     None => self.answered += 1,
-                    Some(failure) => self.was_busy |= failure.is_temporary(),
+                    Some(failure) => self.was_busy |= sent.was_sent() && failure.is_temporary(),
                 }
                 false
             }

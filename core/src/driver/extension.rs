@@ -107,17 +107,21 @@ impl Supervisor {
     /// Returns whether checks of a key may be shed.
     pub(crate) fn is_shedding(&self, key: KeyRef<'_>) -> bool {
         let key_hash = self.key_hash(key);
-        Breaker::new(self, Some(key), key_hash).health.load.is_shedding(key_hash, self.steady_ms())
+        Breaker::new(self, Some(key), key_hash).health.load.is_shedding(
+            key_hash,
+            self.settings.deadline_ms,
+            self.steady_ms(),
+        )
     }
 
     /// Returns how many tombstones the server of a key may be sent at once. Rollbacks make tombstones unnecessary, so they
-    /// have the share first.
-    pub(crate) fn tombstone_share(&self, key: KeyRef<'_>) -> usize {
+    /// have the share first. `last_round` is how many the server has just answered.
+    pub(crate) fn tombstone_share(&self, key: KeyRef<'_>, last_round: usize) -> usize {
         let health = Breaker::new(self, Some(key), None).health;
         if health.rollbacks.has_queued() {
             return 1;
         }
-        health.load.cleanup_share(self.settings.deadline_ms, self.steady_ms())
+        health.load.cleanup_share(2 * last_round, self.settings.deadline_ms, self.steady_ms())
     }
 
     fn key_hash(&self, key: KeyRef<'_>) -> Option<u64> {

@@ -151,8 +151,7 @@ impl InFlight {
         supervisor.observe(operation, &self.ticket, Some(&reply), self.now_ms());
         if let Operation::Decide { key, take: true, .. } = self.ticket.to_send(operation) {
             if self.stand_in.is_none() {
-                let on_freed = self.on_freed.take();
-                self.roll_back(key, reply.decision(), is_late, on_freed);
+                return self.roll_back(reply.decision(), arrived_ms);
             } else if mem::take(&mut self.is_expected)
                 && let Some(unused) = supervisor.limit.late_grants.arrive(self.ticket.number, Some(reply.decision()))
             {
@@ -174,15 +173,16 @@ impl InFlight {
     }
 
     /// Rolls back a decision that no caller will receive, if it is a grant.
-    fn roll_back(&self, key: KeyRef<'_>, decision: Decision, is_late: bool, on_freed: Option<OnFreed>) {
+    fn roll_back(&mut self, decision: Decision, now_ms: u64) {
         let supervisor = &self.supervisor;
+        let Some(key) = self.operation.key().map(OwnedKey::as_key) else { return };
         if !decision.is_allowed() || supervisor.profile.capabilities == Capabilities::OnlyCounts {
             return;
         }
         let (query, mode) = match (self.lease_id, self.mode) {
             (None, _) => (Query::Apply(supervisor.rollback_of(key, decision)), Mode::Rollback { left_ms: i64::MAX }),
             // The attempt was cancelled, and its release follows it on the same connection.
-            (Some(_), _) if on_freed.is_none() && supervisor.profile.transport.has_connections() => return,
+            (Some(_), _) if self.on_freed.is_none() && supervisor.profile.transport.has_connections() => return,
             (Some(id), Mode::LeaseAttempt { .. }) => {
                 (Query::Lease { key, id, action: LeaseAction::Drop }, Mode::LeaseRelease { is_last_try: true })
             }
@@ -194,11 +194,12 @@ impl InFlight {
             query: query.map(OwnedKey::new),
             at_ms: self.at_ms,
             mode,
-            on_freed,
-            _hold: self.is_expected.then(|| supervisor.limit.queue.hold_late(key)),
+            on_freed: self.on_freed.take(),
+            held_ticket: mem::take(&mut self.is_expected).then_some(self.ticket.number),
         };
-        if is_late {
-            self.breaker.health.rollbacks.add(rollback);
+        let health = &self.breaker.health;
+        if health.load.is_shedding(self.ticket.key_hash(), supervisor.settings.deadline_ms, now_ms) {
+            health.rollbacks.add(rollback, &health.load);
         } else {
             rollback.send();
         }
@@ -228,9 +229,11 @@ impl Drop for InFlight {
             self.supervisor.limit.late_grants.arrive(self.ticket.number, None);
         }
         self.supervisor.limit.deny_cache.release(&self.ticket);
-        if let Some(position) = self.position {
+        if let (Mode::Rollback { .. } | Mode::LeaseRelease { is_last_try: true }, Some(position)) =
+            (self.mode, self.position)
+        {
             let health = &self.breaker.health;
-            health.rollbacks.request_ended(position.number, &health.load);
+            health.rollbacks.ended(position.number, &health.load);
         }
     }
 }

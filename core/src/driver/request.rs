@@ -15,7 +15,7 @@ use super::call::{Call, Step, Work};
 use super::deny_cache::Ticket;
 use super::error::Failure;
 use super::in_flight::{InFlight, OnFreed};
-use super::load::Candidate;
+use super::load::{Candidate, Load};
 use super::mode::Mode;
 use super::query::Query;
 use super::settings::OnFailure;
@@ -193,9 +193,10 @@ impl Supervisor {
 }
 
 impl Request {
-    /// Returns its number among the requests to its server.
-    pub(super) fn number(&self) -> Option<u64> {
-        Some(self.in_flight.as_ref()?.position?.number)
+    /// Returns its number among the requests to a server, if it has gone to that one.
+    pub(super) fn number_in(&self, load: &Load) -> Option<u64> {
+        let in_flight = self.in_flight.as_ref()?;
+        core::ptr::eq(&in_flight.breaker.health.load, load).then_some(in_flight.position?.number)
     }
 
     pub(super) fn notify_when_freed(&mut self, on_freed: OnFreed) {

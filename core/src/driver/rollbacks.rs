@@ -1,4 +1,4 @@
-//! The rollbacks of late grants, paced by their replies.
+//! The rollbacks of an overloaded server's late grants, paced by their replies.
 //!
 //! A late grant and its rollback cost a server twice what a check does. Sent at once, the rollbacks would make the next
 //! checks late too, and an overload would outlast its cause.
@@ -10,11 +10,9 @@ use super::query::Query;
 use super::request::Started;
 use super::supervisor::Supervisor;
 use crate::key::{AsKey, OwnedKey};
-use crate::queue::Hold;
-use crate::sync::{AtomicU64, Lock, Ordering};
+use crate::sync::Lock;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
-use core::mem;
+use alloc::sync::{Arc, Weak};
 
 /// Bounds the memory. Further rollbacks push the oldest ones out to the server.
 const MAX_QUEUED: usize = 100_000;
@@ -25,8 +23,8 @@ pub(super) struct Rollback {
     pub(super) at_ms: Option<u64>,
     pub(super) mode: Mode,
     pub(super) on_freed: Option<OnFreed>,
-    /// Keeps the grant provisional until it is sent.
-    pub(super) _hold: Option<Hold>,
+    /// The number of the check's ticket, if the limit's late grants have a hold for it.
+    pub(super) held_ticket: Option<u64>,
 }
 
 impl Rollback {
@@ -36,17 +34,16 @@ impl Rollback {
         if let (Started::Sent(request), Some(on_freed)) = (&mut started, self.on_freed) {
             request.notify_when_freed(on_freed);
         }
+        if let Some(ticket) = self.held_ticket {
+            self.supervisor.limit.late_grants.arrive(ticket, None);
+        }
         started
     }
 }
 
-/// The rollbacks for one server. While any is queued another is in flight, so the queue drains without a timer.
+/// The rollbacks for one server. While any is queued another is in flight, whose background task sends the next.
 #[derive(Default)]
-pub(super) struct Rollbacks {
-    state: Lock<State>,
-    /// 1 while any is queued or in flight. It is read without the lock.
-    is_active: AtomicU64,
-}
+pub(super) struct Rollbacks(Lock<State>);
 
 #[derive(Default)]
 struct State {
@@ -54,45 +51,50 @@ struct State {
     /// The numbers of their requests, oldest first.
     in_flight: VecDeque<u64>,
     max_in_flight: usize,
-    /// Whether a thread is sending them. A request can end at once, and must not send the next one recursively.
-    is_sending: bool,
+    /// Alive while a thread is sending them. A request can end at once, and must not send the next one recursively.
+    sender: Weak<()>,
 }
 
 impl Rollbacks {
-    /// Queues a rollback. [`request_ended`](Rollbacks::request_ended) must follow.
-    pub(super) fn add(&self, rollback: Rollback) {
-        let mut state = self.state.lock();
-        state.queued.push_back(rollback);
-        self.is_active.store(1, Ordering::Relaxed);
+    pub(super) fn add(&self, rollback: Rollback, load: &Load) {
+        self.0.lock().queued.push_back(rollback);
+        self.send_while_room(load);
     }
 
     pub(super) fn has_queued(&self) -> bool {
-        !self.state.lock().queued.is_empty()
+        !self.0.lock().queued.is_empty()
     }
 
-    /// Records the end of any request to the server, and sends the rollbacks that have room then.
-    pub(super) fn request_ended(&self, number: u64, load: &Load) {
-        if self.is_active.load(Ordering::Relaxed) == 0 {
+    /// Records the end of a rollback's request, with or without a reply.
+    pub(super) fn ended(&self, number: u64, load: &Load) {
+        let mut state = self.0.lock();
+        let Ok(index) = state.in_flight.binary_search(&number) else { return };
+        state.in_flight.remove(index);
+        drop(state);
+        self.send_while_room(load);
+    }
+
+    fn send_while_room(&self, load: &Load) {
+        let mut state = self.0.lock();
+        if state.sender.strong_count() > 0 {
             return;
         }
-        let mut state = self.state.lock();
-        if let Ok(index) = state.in_flight.binary_search(&number) {
-            state.in_flight.remove(index);
-        }
-        if mem::replace(&mut state.is_sending, true) {
-            return;
-        }
+        // Unlike a flag, this also ends if a user's store panics.
+        let sending = Arc::new(());
+        state.sender = Arc::downgrade(&sending);
         while let Some(rollback) = state.take_next(load) {
             drop(state);
-            if let Started::Sent(request) = rollback.send() {
-                self.state.lock().in_flight.extend(request.number());
+            // If its key has moved to another server, its end is not reported here.
+            if let Started::Sent(request) = rollback.send()
+                && let Some(number) = request.number_in(load)
+            {
+                self.0.lock().in_flight.push_back(number);
             }
-            state = self.state.lock();
+            state = self.0.lock();
         }
-        state.is_sending = false;
+        drop(sending);
         if state.in_flight.is_empty() {
             *state = State::default();
-            self.is_active.store(0, Ordering::Relaxed);
         }
     }
 }
@@ -105,10 +107,10 @@ impl State {
             self.in_flight.pop_front();
         }
         let supervisor = &self.queued.front()?.supervisor;
-        let now_ms = supervisor.steady_ms();
-        let share = load.cleanup_share(supervisor.settings.deadline_ms, now_ms);
+        let (deadline_ms, now_ms) = (supervisor.settings.deadline_ms, supervisor.steady_ms());
+        let share = load.cleanup_share(0, deadline_ms, now_ms);
         // The share dwindles if little else goes to a distant server, so it falls only for the sake of checks.
-        if share > self.max_in_flight || load.is_shedding(None, now_ms) {
+        if share > self.max_in_flight || load.is_shedding(None, deadline_ms, now_ms) {
             self.max_in_flight = share;
         }
         let has_room = self.in_flight.len() < self.max_in_flight || self.queued.len() > MAX_QUEUED;

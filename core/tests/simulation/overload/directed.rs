@@ -3,7 +3,7 @@
 use super::client::Store;
 use super::world::{Setup, World};
 use crate::random::Random;
-use ratelimit_core::driver::{Member, OnFailure, Operation};
+use ratelimit_core::driver::{Limit, Member, OnFailure, Operation, Settings, Supervisor};
 use ratelimit_core::{AsKey, DecidedBy};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -68,24 +68,64 @@ fn a_distant_store_recovers() {
 }
 
 #[test]
-fn shedding_ends_for_a_store_that_stays_slower_than_it_was() {
-    for (distance_ms, seconds) in [(600, 6), (850, 33)] {
-        let mut world = world(LARGE);
-        world.traffic(100, 1);
-        world.server().distance_ms = 1_200;
+fn a_slow_store_still_counts_every_call() {
+    let mut world = world(Setup { on_failure: OnFailure::Local, keys: 1, ..LARGE });
+    world.traffic(100, 1);
+    for distance_ms in [900, 1_200, 850] {
+        world.server().distance_ms = distance_ms;
         world.traffic(100, 5);
+    }
+    world.runtime.run_for(1_000);
+    assert_eq!(world.used("0"), 1_600);
+}
+
+#[test]
+fn a_slow_store_gets_its_rollbacks_as_fast_as_it_grants() {
+    let mut world = world(Setup { keys: 1, ..LARGE });
+    for (distance_ms, seconds) in [(1, 1), (900, 1), (1_200, 60)] {
         world.server().distance_ms = distance_ms;
         world.traffic(100, seconds);
-        assert_eq!(steady(&mut world, 100, 5), 100, "{distance_ms}");
     }
+    let in_flight = world.used("0") - 200;
+    assert!(in_flight < 300, "{in_flight}");
+}
+
+#[test]
+fn shedding_ends_if_it_does_not_make_the_store_faster() {
+    for last_distance_ms in [600, 850, 1_400] {
+        let mut world = world(Setup { on_failure: OnFailure::Local, keys: 1, ..LARGE });
+        for (distance_ms, seconds) in [(1, 1), (900, 1), (1_100, 1), (1_400, 2), (last_distance_ms, 10)] {
+            world.server().distance_ms = distance_ms;
+            world.traffic(100, seconds);
+        }
+        world.server().work_us = 0;
+        world.traffic(100, 5);
+        assert_eq!(world.server().work_us, 500 * 1_000_000 / LARGE.capacity, "{last_distance_ms}");
+    }
+}
+
+#[test]
+fn a_short_deadline_gets_no_other_limiter_shed() {
+    let mut world = world(LARGE);
+    let usual = Arc::clone(&world.processes[0].limiter);
+    let limit = Limit::new("other", usual.policies(), &**usual.backend(), 0, world.runtime.clock.clone().into());
+    let settings = Settings { deadline_ms: 100, ..Settings::new(|_| {}) };
+    world.processes[0].limiter = Arc::new(Supervisor::new(limit.unwrap(), Arc::clone(usual.backend()), settings));
+    world.server().operation_us = 2_000;
+    world.traffic(1_000, 2);
+    world.server().operation_us = 20;
+    world.processes[0].limiter = usual;
+    assert_eq!(burst(&mut world, 5_000), 100);
 }
 
 #[test]
 fn a_slow_key_gets_no_other_key_shed() {
     let mut world = world(Setup { store: Store::Through, keys: 1, ..LARGE });
-    world.server().slow_key = Some(("0".into(), 2_000));
-    for _ in 0..10 {
-        world.traffic(100, 4);
+    for delay_ms in (1_100..4_000).step_by(600) {
+        for growth_ms in [0, 200, 400] {
+            world.server().slow_key = Some(("0".into(), delay_ms + growth_ms));
+            world.traffic(100, 2);
+        }
         world.call("other".into());
     }
     assert!(world.calls().iter().all(|call| call.decision.degraded == (call.key == "0")));

@@ -1,0 +1,53 @@
+//! The time that a check must have left when it leaves a store's queue in this process.
+//!
+//! A FIFO queue that overflows sends each request in its last millisecond, so that every reply is late.
+
+use super::Position;
+use super::period::Period;
+
+/// The margin shrinks by a millisecond in so many, so it follows the slowest recent requests, and forgets a stall.
+const DECAY_MS: u64 = 8;
+
+#[derive(Default)]
+pub(super) struct Margin {
+    /// While requests expire in the queue.
+    overflow: Period,
+    margin_ms: u64,
+    measured_ms: u64,
+}
+
+impl Margin {
+    /// Returns 0 unless the queue overflows, and a reply has been late meanwhile.
+    pub(super) fn ms(&self, deadline_ms: u64, now_ms: u64) -> u64 {
+        if self.overflow.applies_to(deadline_ms, now_ms) { self.decayed_ms(now_ms) } else { 0 }
+    }
+
+    fn decayed_ms(&self, now_ms: u64) -> u64 {
+        self.margin_ms.saturating_sub(now_ms.saturating_sub(self.measured_ms) / DECAY_MS)
+    }
+
+    pub(super) fn not_sent(&mut self, request: &Position, now_ms: u64) {
+        // One that has not waited long was cancelled.
+        if request.age_ms(now_ms) < request.deadline_ms / 2 {
+            return;
+        }
+        if self.overflow.includes(now_ms) {
+            self.overflow.prolong(request.deadline_ms, now_ms);
+        } else {
+            self.overflow.start(request.deadline_ms, now_ms);
+        }
+    }
+
+    pub(super) fn replied(&mut self, request: &Position, is_late: bool, now_ms: u64) {
+        if is_late {
+            self.overflow.note_late_reply(request.age_ms(now_ms));
+        }
+        // It has taken at least this long since it left the queue.
+        let Some(service_ms) = now_ms.checked_sub(request.send_until_ms) else { return };
+        let needed_ms = (service_ms + request.deadline_ms / 16).min(request.deadline_ms / 2);
+        if needed_ms >= self.decayed_ms(now_ms) {
+            self.margin_ms = needed_ms;
+            self.measured_ms = now_ms;
+        }
+    }
+}
