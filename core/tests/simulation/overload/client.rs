@@ -35,7 +35,8 @@ pub(super) struct Client {
     /// An observer's requests take no time.
     is_observer: bool,
     records: Arc<Records>,
-    health: Arc<Health>,
+    /// Before and after a failover.
+    healths: [Arc<Health>; 2],
     queue: Arc<Mutex<Queue>>,
 }
 
@@ -65,7 +66,7 @@ impl Client {
             server: Arc::clone(server),
             is_observer,
             records: Arc::new(Records::new(policies).unwrap()),
-            health: Arc::default(),
+            healths: Default::default(),
             queue: Arc::default(),
         });
         if store != Store::Swap {
@@ -106,7 +107,7 @@ impl Client {
         }
         let Some(first) = batch.first() else { return };
         queue.batches_in_flight += 1;
-        self.health.asked(self.runtime.now_ms());
+        self.health(None).asked(self.runtime.now_ms());
         let round_trip = self.round_trip(&first.command.key, batch.len() as u64 * self.operation_us());
         let client = self.clone();
         self.runtime.start(async move {
@@ -119,7 +120,7 @@ impl Client {
     fn end_batch(&self, batch: Vec<Request>) {
         let (mut queue, now_ms) = (self.queue.lock().unwrap(), self.runtime.now_ms());
         queue.batches_in_flight -= 1;
-        self.health.answered(now_ms, queue.batches_in_flight > 0);
+        self.health(None).answered(now_ms, queue.batches_in_flight > 0);
         for request in batch {
             request.reply.send(self.server.lock().unwrap().execute(request.command, now_ms));
         }
@@ -141,6 +142,9 @@ impl Backend for Client {
     }
 
     fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
+        if self.server.lock().unwrap().is_unreachable {
+            return Sent::Done(Err(Failure::Error("connection refused".into())));
+        }
         let key = String::from_utf8(StoredKey::new(*query.operation().key().unwrap()).bytes().into()).unwrap();
         let command = Command { key, query: query.map(|_| ()), records: Arc::clone(&self.records) };
         let (reply, replied) = channel();
@@ -154,7 +158,7 @@ impl Backend for Client {
     }
 
     fn health(&self, _: Option<KeyRef<'_>>) -> Arc<Health> {
-        Arc::clone(&self.health)
+        Arc::clone(&self.healths[usize::from(self.server.lock().unwrap().has_failed_over)])
     }
 
     fn executor(&self) -> &dyn Executor {

@@ -1,4 +1,4 @@
-//! What load shedding must leave alone, and how cleanup is paced.
+//! What load shedding must leave alone.
 
 use super::client::Store;
 use super::world::{Setup, World};
@@ -8,7 +8,7 @@ use ratelimit_core::{AsKey, DecidedBy};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-const SMALL: Setup = Setup {
+pub(super) const SMALL: Setup = Setup {
     store: Store::Redis,
     processes: 1,
     capacity: 100,
@@ -17,14 +17,14 @@ const SMALL: Setup = Setup {
     job_ms: None,
     keys: u64::MAX,
 };
-const LARGE: Setup = Setup { capacity: 50_000, ..SMALL };
+pub(super) const LARGE: Setup = Setup { capacity: 50_000, ..SMALL };
 
-fn world(setup: Setup) -> World {
+pub(super) fn world(setup: Setup) -> World {
     World::new(setup, Random(1))
 }
 
 /// Returns the percentage that the store decides of so many calls at once.
-fn burst(world: &mut World, calls: u64) -> usize {
+pub(super) fn burst(world: &mut World, calls: u64) -> usize {
     let began_ms = world.runtime.now_ms();
     for key in 0..calls {
         world.call(key.to_string());
@@ -33,7 +33,7 @@ fn burst(world: &mut World, calls: u64) -> usize {
     world.share(&(began_ms..began_ms + 1))
 }
 
-fn steady(world: &mut World, per_second: u64, seconds: u64) -> usize {
+pub(super) fn steady(world: &mut World, per_second: u64, seconds: u64) -> usize {
     let period = world.traffic(per_second, seconds);
     world.traffic(per_second, 1);
     world.share(&period)
@@ -163,49 +163,4 @@ fn waiting_calls_keep_waiting_in_their_order() {
         world.traffic(70, 10);
         assert_eq!(*served.lock().unwrap(), Vec::from_iter(0..10), "{store:?}");
     }
-}
-
-#[test]
-fn rollbacks_neither_starve_nor_crowd_out_checks() {
-    let mut world = world(SMALL);
-    burst(&mut world, 400);
-    world.runtime.run_for(4_000);
-    assert!(steady(&mut world, 70, 1) >= 99);
-    world.traffic(125, 25);
-    assert!((100..400).all(|key| world.used(&key.to_string()) == 0));
-}
-
-#[test]
-fn an_attempt_that_was_never_sent_leaves_no_tombstone() {
-    let mut world = world(Setup { store: Store::Postgres { batch: 64 }, job_ms: Some(50), keys: 1, ..LARGE });
-    world.server().stall_until(3_000);
-    world.traffic(500, 5);
-    assert!(world.server().tombstones <= 1, "only the first attempt had left the process");
-    world.runtime.run_for(100);
-    assert_eq!(world.used("0"), 0);
-}
-
-#[test]
-fn late_leases_are_released_once() {
-    for store in [Store::Redis, Store::Through] {
-        let mut world = world(Setup { store, job_ms: Some(50), ..SMALL });
-        let _keeps_renewer_running = world.hold("ada");
-        burst(&mut world, 400);
-        world.runtime.run_for(9_000);
-        assert!((0..400).all(|key| world.used(&key.to_string()) == 0), "{store:?}");
-        let operations = world.server().work_us / 10_000;
-        assert!(operations < 880, "{store:?}: {operations}");
-    }
-}
-
-#[test]
-fn thousands_of_releases_follow_an_outage_within_a_second() {
-    let world = world(Setup { job_ms: Some(0), ..LARGE });
-    let leases = Vec::from_iter((0..3_000).map(|number| world.hold(&(number % 100).to_string())));
-    world.server().distance_ms = 50;
-    world.server().stall_until(world.runtime.now_ms() + 3_000);
-    world.runtime.run_for(2_000);
-    drop(leases);
-    world.runtime.run_for(2_000);
-    assert!((0..100).all(|key| world.used(&key.to_string()) == 0));
 }

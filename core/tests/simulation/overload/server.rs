@@ -13,6 +13,11 @@ pub(super) struct Server {
     pub(super) distance_ms: u64,
     /// A key whose requests take longer by so many milliseconds, as when its row is locked.
     pub(super) slow_key: Option<(String, u64)>,
+    pub(super) is_unreachable: bool,
+    /// Whether requests fail after they were executed.
+    pub(super) loses_replies: bool,
+    /// Whether processes see it as another server, with a circuit breaker of its own.
+    pub(super) has_failed_over: bool,
     /// When its queue is empty.
     free_us: u64,
     /// The work that it has been sent.
@@ -56,7 +61,7 @@ impl Server {
         let mut results = Vec::new();
         rows.apply(&[command], now_ms, None, &mut results);
         *stored = (rows.record.bytes, rows.ids.bytes);
-        results.remove(0)
+        if self.loses_replies { Err(Failure::Error("connection lost".into())) } else { results.remove(0) }
     }
 }
 
