@@ -148,11 +148,12 @@ test-deploys: ## The stores while their clocks jump or the process is frozen, an
 test-leases: ## Python, Node.js and C workers share a concurrency limit, while some are killed
 test-databases: ## The examples of your own database, on SQLite, MariaDB and Memcached
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
-test-burst: ## The default deadline under bursts and delays. These five run last, and need an idle machine
+test-burst: ## The default deadline under bursts and delays. These six run last, and need an idle machine
 test-burst-rust: ## In Rust, with every store
 test-burst-python: ## In Python
 test-burst-javascript: ## In JavaScript
 test-burst-deploys: ## In processes that are frozen, or whose clocks jump
+test-burst-recovery: ## The recovery of Redis and PostgreSQL from a spike
 test-cluster: ## The cluster example: a rolling restart of real servers
 
 ##@ Other systems, tested on x86-64 Linux before a release

@@ -264,6 +264,12 @@ BURST = {
         linux_only=True,
         runs_alone=True,
     ),
+    "test-burst-recovery": Step(
+        f"{RECOVERY_TABLE} --brief redis-rate-deny-spike-1 postgres_far-jobs-local-spike-1",
+        "build-wheel",
+        "redis-server postgresql",
+        runs_alone=True,
+    ),
     "test-cluster": Step('"$RATELIMIT_BUILT/example-cluster"', "build-examples", runs_alone=True),
 }
 REST |= BURST
