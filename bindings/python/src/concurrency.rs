@@ -204,10 +204,10 @@ impl Lease {
         Decision(self.decision)
     }
 
-    /// Returns the call that renews all leases through the user's client, unless it runs already.
-    fn renew(&self, max_in_flight: usize) -> Option<PendingCall> {
+    /// Returns the call that renews an event loop's leases through the user's client, unless it runs already.
+    fn renew(&self, loop_id: u64, max_in_flight: usize) -> Option<PendingCall> {
         let Some(Held::ThroughClient(lease)) = &*self.lock() else { return None };
-        lease.renew_bounded(max_in_flight).map(PendingCall::unpolled)
+        lease.renew_on(loop_id, max_in_flight).map(PendingCall::unpolled)
     }
 
     fn release(&self, py: Python<'_>) -> ResultOrPending {

@@ -37,6 +37,8 @@ pub(super) struct ClaimState {
     /// `None` after the release.
     pub(super) receipt: Option<Receipt>,
     pub(super) due_ms: u64,
+    /// Selects its group in the schedule.
+    pub(super) loop_id: u64,
     /// `None` until renewal is started, and after the release.
     pub(super) schedule: Option<Arc<Schedule>>,
 }
@@ -50,6 +52,7 @@ impl Claim {
     fn release(&self) -> Call<()> {
         let mut state = self.state.lock();
         let (receipt, schedule, due_ms) = (state.receipt.take(), state.schedule.take(), state.due_ms);
+        let loop_id = state.loop_id;
         drop(state);
         let call = match receipt {
             // After a clear, an anonymous grant of the same millisecond belongs to another lease.
@@ -60,7 +63,7 @@ impl Claim {
         };
         // Only now, so that the renewer stays to resend the release.
         if let Some(schedule) = schedule {
-            schedule.remove(due_ms, self.number);
+            schedule.remove(loop_id, due_ms, self.number);
         }
         call
     }
@@ -79,7 +82,7 @@ impl Lease {
         let claim = (places.grants != Grants::None).then(|| {
             let due_ms = acquired_ms + next_renewal_ms(places.lease_ms, receipt.is_some());
             let receipt = Some(receipt.unwrap_or_else(|| places.new_receipt()));
-            let state = Lock::new(ClaimState { receipt, due_ms, schedule: None });
+            let state = Lock::new(ClaimState { receipt, due_ms, loop_id: 0, schedule: None });
             let number = places.ledger.next_arrival();
             Arc::new(Claim { places: Arc::clone(places), key: OwnedKey::new(key), number, row, acquired_ms, state })
         });
@@ -96,20 +99,23 @@ impl Lease {
     /// next lease returns another one.
     #[must_use]
     pub fn renew(&self) -> Option<Call<()>> {
-        self.renew_bounded(usize::MAX)
+        self.renew_on(0, usize::MAX)
     }
 
-    /// Like [`Lease::renew`], for a client with few connections. Renewals beyond `max_in_flight` wait in the schedule,
-    /// where they neither time out nor delay other calls.
+    /// Like [`Lease::renew`], with one call for each `loop_id`, so that a lease does not depend on the event loop of
+    /// another.
+    ///
+    /// `max_in_flight` is for a client with few connections, and caps the renewals of all event loops together. Further
+    /// ones wait in the schedule, where they neither time out nor delay other calls.
     #[must_use]
-    pub fn renew_bounded(&self, max_in_flight: usize) -> Option<Call<()>> {
-        self.places.schedule.start(self.claim.as_ref()?, max_in_flight)
+    pub fn renew_on(&self, loop_id: u64, max_in_flight: usize) -> Option<Call<()>> {
+        self.places.schedule.start(self.claim.as_ref()?, loop_id, max_in_flight)
     }
 
     /// Returns a call that renews only this lease and ends with its release, for a timer that belongs to a request.
     #[must_use]
     pub fn renew_alone(&self) -> Option<Call<()>> {
-        self.claim.as_ref().and_then(|claim| Schedule::for_one_lease().start(claim, 1))
+        self.claim.as_ref().and_then(|claim| Schedule::for_one_lease().start(claim, 0, 1))
     }
 
     /// Frees the place. The call ends when the store has replied or failed, by its deadline. Dropping it does not cancel

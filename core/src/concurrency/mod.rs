@@ -6,7 +6,8 @@
 //! - `grants` is the interface to the store. Where a grant has an ID, its renewal and release can be repeated.
 //! - `attempt` asks the store once, and `admission` turns the outcome into a `lease` or a denial. `try_acquire` and
 //!   `acquire` are the calls over them; the second one keeps a `waiter` in a `line`.
-//! - `renewal` keeps a grant from expiring. `release` frees it, and `resend` repeats that until the store confirms it.
+//! - `renewal` keeps a grant from expiring, and `groups` divides that work among event loops.
+//! - `release` frees a grant, and `resend` repeats that until the store confirms it.
 //! - A `reservation` is a grant whose ID the user chooses.
 //! - The `ledger` has this process's leases. It decides in memory, and during an `outage`.
 //!
@@ -19,6 +20,7 @@ mod acquire;
 mod admission;
 mod attempt;
 mod grants;
+mod groups;
 mod lease;
 mod ledger;
 mod line;

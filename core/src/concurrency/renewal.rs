@@ -2,6 +2,7 @@
 
 use super::Places;
 use super::grants::{Grants, Receipt};
+use super::groups::{Groups, Turn};
 use super::lease::Claim;
 use super::resend::{Releases, Resender};
 use super::time::sooner;
@@ -9,7 +10,6 @@ use crate::decision::Decision;
 use crate::driver::{Call, Reply, Step, StoreRequest, Work};
 use crate::key::AsKey;
 use crate::sync::Lock;
-use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem;
@@ -21,6 +21,8 @@ const MAX_IN_FLIGHT: usize = 512;
 const MAX_IDLE_MS: u64 = 5_000;
 /// The longest time for which a store that works again misses a lease.
 const MAX_UNCOUNTED_MS: u64 = 3_000;
+/// How often a renewer looks for room while others fill the cap.
+const FULL_POLL_MS: u64 = 20;
 
 /// Returns the time until the next renewal, by whether the store has just counted the lease.
 pub(super) fn next_renewal_ms(lease_ms: u64, is_counted: bool) -> u64 {
@@ -30,20 +32,9 @@ pub(super) fn next_renewal_ms(lease_ms: u64, is_counted: bool) -> u64 {
 /// The leases that wait for their next renewal, and their releases that wait for the store.
 #[derive(Default)]
 pub(super) struct Schedule {
-    state: Lock<State>,
+    groups: Lock<Groups>,
     pub(super) is_for_one_lease: bool,
     pub(super) releases: Arc<Releases>,
-}
-
-#[derive(Default)]
-struct State {
-    /// By due time and number.
-    claims: BTreeMap<(u64, u64), Arc<Claim>>,
-    /// `None` if no [`Renewer`] runs.
-    waker: Option<Waker>,
-    /// The renewer polls again by this time, so a lease that is due later need not wake it.
-    wakes_ms: u64,
-    has_new_lease: bool,
 }
 
 impl Schedule {
@@ -51,16 +42,24 @@ impl Schedule {
         Arc::new(Schedule { is_for_one_lease: true, ..Schedule::default() })
     }
 
-    /// Adds a lease, unless it is scheduled already. Returns a renewer if none runs.
-    pub(super) fn start(self: &Arc<Self>, claim: &Arc<Claim>, max_in_flight: usize) -> Option<Call<()>> {
+    /// Adds a lease, unless it is scheduled already. Returns a renewer if its event loop has none.
+    pub(super) fn start(self: &Arc<Self>, claim: &Arc<Claim>, loop_id: u64, max_in_flight: usize) -> Option<Call<()>> {
         let places = Some(&claim.places).filter(|places| !places.is_inherited())?;
+        let steady_ms = places.steady_ms();
         let mut own = Some(claim.state.lock()).filter(|own| own.schedule.is_none())?;
-        let mut state = self.state.lock();
-        (own.schedule, state.has_new_lease) = (Some(Arc::clone(self)), true);
-        state.claims.insert((own.due_ms, claim.number), Arc::clone(claim));
-        let (is_running, is_early) = (state.waker.is_some(), own.due_ms < state.wakes_ms);
-        state.waker.get_or_insert_with(|| Waker::noop().clone());
-        drop((state, own));
+        own.schedule = Some(Arc::clone(self));
+        own.loop_id = loop_id;
+        let mut groups = self.groups.lock();
+        let group = groups.of(loop_id);
+        group.has_new_lease = true;
+        group.claims.insert((own.due_ms, claim.number), Arc::clone(claim));
+        let (is_running, is_early) = (group.waker.is_some(), own.due_ms < group.wakes_ms);
+        if !is_running {
+            group.waker = Some(Waker::noop().clone());
+            group.timer_ms = steady_ms;
+            group.in_flight = 0;
+        }
+        drop((groups, own));
         if is_early {
             self.wake();
         }
@@ -69,6 +68,7 @@ impl Schedule {
             Call::running(Renewer {
                 places: Arc::clone(places),
                 schedule: Arc::clone(self),
+                loop_id,
                 in_flight: Vec::new(),
                 max_in_flight: max_in_flight.clamp(1, MAX_IN_FLIGHT),
                 resender: Resender::default(),
@@ -78,8 +78,8 @@ impl Schedule {
         })
     }
 
-    pub(super) fn remove(&self, due_ms: u64, number: u64) {
-        self.state.lock().claims.remove(&(due_ms, number));
+    pub(super) fn remove(&self, loop_id: u64, due_ms: u64, number: u64) {
+        self.groups.lock().of(loop_id).claims.remove(&(due_ms, number));
         self.wake_if_for_one_lease();
     }
 
@@ -91,16 +91,14 @@ impl Schedule {
     }
 
     pub(super) fn is_running(&self) -> bool {
-        self.state.lock().waker.is_some()
-    }
-
-    fn pop_due(&self, now_ms: u64) -> Option<Arc<Claim>> {
-        Some(self.state.lock().claims.first_entry().filter(|first| first.key().0 <= now_ms)?.remove())
+        self.groups.lock().wakers().next().is_some()
     }
 
     pub(super) fn wake(&self) {
-        let waker = self.state.lock().waker.clone();
-        waker.into_iter().for_each(Waker::wake);
+        let wakers: Vec<_> = self.groups.lock().wakers().cloned().collect();
+        for waker in wakers {
+            waker.wake();
+        }
     }
 }
 
@@ -114,6 +112,7 @@ impl crate::sync::Sleepers for Schedule {
 struct Renewer {
     places: Arc<Places>,
     schedule: Arc<Schedule>,
+    loop_id: u64,
     in_flight: Vec<Renewal>,
     max_in_flight: usize,
     resender: Resender,
@@ -128,7 +127,15 @@ impl Work<()> for Renewer {
         if places.is_inherited() {
             return Ok(());
         }
-        let _replaced = schedule.state.lock().waker.replace(waker.clone());
+        let turn = Turn { loop_id: self.loop_id, steady_ms: places.steady_ms() };
+        let mut groups = schedule.groups.lock();
+        let group = groups.of(turn.loop_id);
+        let _replaced = group.waker.replace(waker.clone());
+        group.timer_ms = turn.steady_ms;
+        // One renewer resends for all, which keeps the pace of resends.
+        let resends = !places.has_store_timers() && groups.is_first(turn);
+        drop(groups);
+
         let (now_ms, period_ms) = (places.now_ms(), next_renewal_ms(places.lease_ms, true));
         let mut sleep_ms = Some(period_ms.min(MAX_IDLE_MS));
         let mut is_pending = |renewal: &mut Renewal| {
@@ -137,7 +144,9 @@ impl Work<()> for Renewer {
             true
         };
         in_flight.retain_mut(&mut is_pending);
-        for claim in (in_flight.len()..self.max_in_flight).map_while(|_| schedule.pop_due(now_ms)) {
+        for _ in in_flight.len()..self.max_in_flight {
+            let due = schedule.groups.lock().pop_due(turn, now_ms, in_flight.len(), self.max_in_flight);
+            let Some(claim) = due else { break };
             if claim.yields_to_checks(now_ms) {
                 claim.state.lock().due_ms = now_ms + next_renewal_ms(places.lease_ms, false);
                 claim.reschedule();
@@ -148,27 +157,43 @@ impl Work<()> for Renewer {
             }
         }
 
-        let resend_ms = match places.has_store_timers() {
-            true => None,
-            false => self.resender.poll(places, schedule, self.max_in_flight.saturating_sub(in_flight.len()), waker),
+        let resend_ms = if resends {
+            let used = in_flight.len() + schedule.groups.lock().used_by_others(turn, now_ms);
+            self.resender.poll(places, schedule, self.max_in_flight.saturating_sub(used), waker)
+        } else {
+            self.resender = Resender::default();
+            None
         };
 
         let steady_ms = places.steady_ms();
-        let mut state = schedule.state.lock();
-        if mem::take(&mut state.has_new_lease) && !schedule.is_for_one_lease {
+        let mut groups = schedule.groups.lock();
+        let next_ms = groups.next(turn).map(|(due_ms, _)| due_ms);
+        let room = self.max_in_flight - in_flight.len();
+        let is_full = next_ms.is_some_and(|due_ms| groups.used_by_others(turn, due_ms) >= room);
+        let group = groups.of(turn.loop_id);
+        group.in_flight = in_flight.len();
+        if mem::take(&mut group.has_new_lease) && !schedule.is_for_one_lease {
             self.stays_until_ms = steady_ms + period_ms.min(MAX_IDLE_MS);
         }
         let has_releases = !places.has_store_timers() && !schedule.releases.is_empty();
-        let is_idle = state.claims.is_empty() && in_flight.is_empty() && !has_releases && resend_ms.is_none();
+        let is_idle = next_ms.is_none() && in_flight.is_empty() && !has_releases && resend_ms.is_none();
         if is_idle && steady_ms >= self.stays_until_ms {
-            (state.waker, self.has_ended) = (None, true);
+            (group.waker, self.has_ended) = (None, true);
             return Ok(());
         }
-        let next = state.claims.keys().next().filter(|_| in_flight.len() < self.max_in_flight);
-        let wait_ms = next.map_or(period_ms, |(due_ms, _)| due_ms.saturating_sub(now_ms));
-        state.wakes_ms = now_ms + wait_ms;
-        let renewal_ms = if wait_ms == 0 { Some(0) } else { places.timer_ms(wait_ms) };
-        Err(Step::Sleep(sooner(sooner(sleep_ms, resend_ms), renewal_ms)))
+        let wait_ms = match next_ms {
+            Some(due_ms) if room > 0 => due_ms.saturating_sub(now_ms),
+            _ => period_ms,
+        };
+        let renewal_ms = match wait_ms {
+            0 if is_full => Some(FULL_POLL_MS),
+            0 => Some(0),
+            _ => places.timer_ms(wait_ms),
+        };
+        let sleep_ms = sooner(sooner(sleep_ms, resend_ms), renewal_ms);
+        group.wakes_ms = now_ms + wait_ms;
+        group.timer_ms = steady_ms + sleep_ms.unwrap_or(0);
+        Err(Step::Sleep(sleep_ms))
     }
 }
 
@@ -178,7 +203,9 @@ impl Drop for Renewer {
             mem::forget((mem::take(&mut self.in_flight), mem::take(&mut self.resender), Arc::clone(&self.places)));
         } else if !self.has_ended {
             self.in_flight.clear();
-            let _waker = self.schedule.state.lock().waker.take();
+            let _waker = self.schedule.groups.lock().of(self.loop_id).waker.take();
+            // The others take over its leases and releases.
+            self.schedule.wake();
         }
     }
 }
@@ -251,7 +278,7 @@ impl Claim {
     fn reschedule(self: &Arc<Self>) {
         let state = self.state.lock();
         if let Some(schedule) = &state.schedule {
-            schedule.state.lock().claims.insert((state.due_ms, self.number), Arc::clone(self));
+            schedule.groups.lock().of(state.loop_id).claims.insert((state.due_ms, self.number), Arc::clone(self));
         }
     }
 }

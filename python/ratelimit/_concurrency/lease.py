@@ -51,8 +51,9 @@ class ClientLease(Lease):
         self._is_held = bool(self.decision)
         [client] = jobs._clients
         self._loop = tasks.running() if client._is_async else None
+        loop_id = 0 if self._loop is None else tasks.current().loop_id
         # A quarter of the client's connections stays free for acquires and releases.
-        if renewer := native.renew(client._max_concurrency * 3 // 4):
+        if renewer := native.renew(loop_id, client._max_concurrency * 3 // 4):
             self._in_background(lambda: renewer, finish if isinstance(client, SwapStore) else finish_in_parallel)
 
     def release(self) -> None:

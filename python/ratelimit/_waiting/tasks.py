@@ -26,12 +26,16 @@ T = TypeVar("T")
 MAX_STALE_TIMERS = 64
 """How many cancelled timers the heap may hold, beyond one per live timer, before it is compacted."""
 
+loop_ids = itertools.count(1)
+"""Unlike the `id` of an event loop, these are never reused."""
+
 
 class Scheduler(ABC):
     """Wakes the waiting tasks of one event loop, using a single loop timer and a single notifier."""
 
     def __init__(self, loop: Any) -> None:
         self.loop = loop
+        self.loop_id = next(loop_ids)
         self.notifier = _Notifier()
         self.waiters: dict[int, TaskWaiter] = {}
         # A heap of [deadline, sequence number, waiter]. The waiter is None once the timer is cancelled.

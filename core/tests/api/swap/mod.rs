@@ -7,5 +7,6 @@ mod failures;
 mod format;
 mod races;
 mod ready;
+mod renewals;
 mod rounds;
 mod world;

@@ -192,7 +192,10 @@ impl World {
         let process = &mut self.processes[index];
         let caller = process.callers.remove(position);
         if let Ok(lease) = acquired {
-            let renewer = if self.setup.renews_alone { lease.renew_alone() } else { lease.renew() };
+            // The jobs of the second process take turns on two event loops, and those of the third on three.
+            let loop_id = u64::from(process.granted) % (index as u64 + 1);
+            let renewer =
+                if self.setup.renews_alone { lease.renew_alone() } else { lease.renew_on(loop_id, usize::MAX) };
             process.background.extend(renewer.map(|call| (Driven::new(call), u64::MAX)));
             process.holders.push((lease, now_ms + caller.hold_ms));
             process.granted += 1;

@@ -1,0 +1,94 @@
+//! The leases that wait for their renewal, grouped by the event loop that holds them.
+//!
+//! Each group has its own renewer, because a Python process can have many event loops, and any of them can end or stop.
+//! The renewers share one cap on renewals in flight, and take over the leases of a group whose renewer is gone. Where
+//! a thread or the only event loop renews, there is one group.
+
+use super::lease::Claim;
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::task::Waker;
+
+/// A renewer whose timer is this late is on an event loop that is stopped or blocked.
+const STALL_MS: u64 = 1_000;
+
+#[derive(Default)]
+pub(super) struct Groups(Vec<Group>);
+
+#[derive(Default)]
+pub(super) struct Group {
+    loop_id: u64,
+    /// By due time and number.
+    pub(super) claims: BTreeMap<(u64, u64), Arc<Claim>>,
+    /// `None` if it has no renewer.
+    pub(super) waker: Option<Waker>,
+    /// The renewer polls again by this time, so a lease that is due later need not wake it.
+    pub(super) wakes_ms: u64,
+    /// The steady time of the renewer's timer, or of its poll while that runs.
+    pub(super) timer_ms: u64,
+    pub(super) in_flight: usize,
+    pub(super) has_new_lease: bool,
+}
+
+/// A renewer, at the time of its poll.
+#[derive(Clone, Copy)]
+pub(super) struct Turn {
+    pub(super) loop_id: u64,
+    pub(super) steady_ms: u64,
+}
+
+impl Group {
+    /// Returns whether another renewer works on this group.
+    fn has_other_renewer(&self, turn: Turn) -> bool {
+        self.loop_id != turn.loop_id && self.waker.is_some() && turn.steady_ms < self.timer_ms + STALL_MS
+    }
+
+    fn next_due_ms(&self) -> Option<u64> {
+        self.claims.keys().next().map(|(due_ms, _)| *due_ms)
+    }
+}
+
+impl Groups {
+    /// Returns the group of an event loop. Adding one forgets those that are no longer used.
+    pub(super) fn of(&mut self, loop_id: u64) -> &mut Group {
+        let index = self.0.iter().position(|group| group.loop_id == loop_id).unwrap_or_else(|| {
+            self.0.retain(|group| group.waker.is_some() || !group.claims.is_empty());
+            self.0.push(Group { loop_id, ..Group::default() });
+            self.0.len() - 1
+        });
+        &mut self.0[index]
+    }
+
+    pub(super) fn wakers(&self) -> impl Iterator<Item = &Waker> {
+        self.0.iter().filter_map(|group| group.waker.as_ref())
+    }
+
+    /// Returns whether no group before the renewer's own has a working renewer.
+    pub(super) fn is_first(&self, turn: Turn) -> bool {
+        !self.0.iter().take_while(|group| group.loop_id != turn.loop_id).any(|group| group.has_other_renewer(turn))
+    }
+
+    /// Returns the due time and the event loop of the renewer's next lease.
+    pub(super) fn next(&self, turn: Turn) -> Option<(u64, u64)> {
+        let served = self.0.iter().filter(|group| !group.has_other_renewer(turn));
+        served.filter_map(|group| Some((group.next_due_ms()?, group.loop_id))).min()
+    }
+
+    /// Returns how much of the cap the other renewers use. Each also keeps room for a lease that is due before `due_ms`,
+    /// so that a renewer with a backlog does not starve it.
+    pub(super) fn used_by_others(&self, turn: Turn, due_ms: u64) -> usize {
+        let others = self.0.iter().filter(|group| group.has_other_renewer(turn));
+        others.map(|group| group.in_flight + usize::from(group.next_due_ms().is_some_and(|ms| ms < due_ms))).sum()
+    }
+
+    /// Takes the next lease of a renewer that has so many renewals `in_flight`, if it is due and fits under the cap.
+    pub(super) fn pop_due(&mut self, turn: Turn, now_ms: u64, in_flight: usize, cap: usize) -> Option<Arc<Claim>> {
+        let (due_ms, loop_id) = self.next(turn)?;
+        if due_ms > now_ms || in_flight + self.used_by_others(turn, due_ms) >= cap {
+            return None;
+        }
+        self.of(turn.loop_id).in_flight = in_flight + 1;
+        self.of(loop_id).claims.pop_first().map(|(_, claim)| claim)
+    }
+}
