@@ -10,10 +10,12 @@
 mod margin;
 mod overload;
 mod period;
+mod wave;
 
 use crate::sync::Lock;
 use margin::Margin;
 use overload::Overload;
+use wave::Wave;
 
 /// Cleanup may always have this many requests in flight, unless checks are being shed.
 const MIN_CLEANUP: usize = 4;
@@ -61,26 +63,17 @@ struct State {
     sent: u64,
     answered: u64,
     last_sent_ms: u64,
-    /// That of the request `answered`.
-    speed: Speed,
+    /// The latest replies.
+    wave: Wave,
     min_latency_ms: Option<u64>,
     overload: Overload,
     margin: Margin,
 }
 
-/// What one reply shows: the server needed so long for so many requests.
-#[derive(Clone, Copy, Default)]
-struct Speed {
-    backlog: u64,
-    latency_ms: u64,
-    /// Whether the server has been much faster before, so that its distance does not explain the latency.
-    has_queued: bool,
-}
-
-impl Speed {
-    /// Returns how many requests of this process the server answers in so many milliseconds.
-    fn replies_in(self, ms: u64) -> u64 {
-        self.backlog.saturating_mul(ms) / self.latency_ms.max(1)
+impl State {
+    /// Returns whether the server has been much faster before, so that its distance does not explain its latency.
+    fn has_queue(&self) -> bool {
+        self.min_latency_ms.is_some_and(|min_ms| self.wave.latency_ms > min_ms + self.wave.deadline_ms / 8)
     }
 }
 
@@ -94,7 +87,7 @@ impl Load {
             // The backlog may be lost with its connection, and then only a new request can show that.
             let is_probe = now_ms >= state.last_sent_ms + deadline_ms;
             let is_bounded = state.overload.applies_to(key_hash, deadline_ms, now_ms) && !is_probe;
-            if is_bounded && backlog > state.speed.replies_in(useful_ms * 3 / 4) {
+            if is_bounded && backlog > state.wave.replies_in(useful_ms * 3 / 4) {
                 return None;
             }
             let margin_ms = state.margin.ms(deadline_ms, now_ms).min(useful_ms / 2);
@@ -116,17 +109,19 @@ impl Load {
     pub(super) fn replied(&self, request: &Position, is_late: bool, now_ms: u64) {
         let mut state = self.0.lock();
         state.margin.replied(request, is_late, now_ms);
-        if request.number <= state.answered {
+        let has_wave_ended = state.wave.has_ended(now_ms);
+        let overtaken = if has_wave_ended { state.answered } else { state.wave.follows };
+        if request.number <= overtaken {
             return;
         }
-        let latency_ms = request.age_ms(now_ms);
-        let min_latency_ms = state.min_latency_ms.unwrap_or(latency_ms).min(latency_ms);
-        let has_queued = latency_ms > min_latency_ms + request.deadline_ms / 8;
-        let speed = Speed { backlog: request.backlog, latency_ms, has_queued };
-        state.answered = request.number;
-        state.min_latency_ms = Some(min_latency_ms);
-        state.speed = speed;
-        state.overload.replied(request, speed, is_late, now_ms);
+        if has_wave_ended {
+            let (wave, has_queue) = (state.wave, state.has_queue());
+            state.overload.observe(&wave, has_queue);
+            state.wave = Wave::new(request, state.answered, now_ms);
+        }
+        state.wave.add(request, is_late, now_ms);
+        state.answered = state.answered.max(request.number);
+        state.min_latency_ms = Some(state.min_latency_ms.unwrap_or(u64::MAX).min(request.age_ms(now_ms)));
     }
 
     /// Records that a request has no reply at its deadline.
@@ -152,10 +147,10 @@ impl Load {
     /// they get a sixth of an overloaded server. While nothing queues, they get at least `if_idle`.
     pub(super) fn cleanup_share(&self, if_idle: usize, deadline_ms: u64, now_ms: u64) -> usize {
         let state = self.0.lock();
-        let share = state.speed.replies_in(deadline_ms / 8).try_into().unwrap_or(usize::MAX);
+        let share = state.wave.replies_in(deadline_ms / 8).try_into().unwrap_or(usize::MAX);
         if state.overload.applies_to(None, deadline_ms, now_ms) {
             share.max(1)
-        } else if state.speed.has_queued {
+        } else if state.has_queue() {
             share.max(MIN_CLEANUP)
         } else {
             share.max(MIN_CLEANUP).max(if_idle)

@@ -1,16 +1,20 @@
 //! Whether a server is overloaded, and not merely slow or distant: only then does a shorter backlog make it faster.
 
+use super::Position;
 use super::period::Period;
-use super::{Position, Speed};
+use super::wave::Wave;
 
-/// An overload starts after this many late replies in a row, if their latency grows.
+/// An overload starts after this many late replies in consecutive waves, if their latency grows.
 const MIN_LATE_REPLIES: u32 = 8;
+/// A queue that is full, or that rollbacks keep from draining, does not grow. So shedding is also tried once after this
+/// many deadlines of late replies.
+const TRIAL_DEADLINES: u64 = 2;
 
 #[derive(Default)]
 pub(super) struct Overload {
     period: Period,
-    /// The server's speed when the period started.
-    first_speed: Speed,
+    /// The replies that started the period.
+    first_wave: Wave,
     /// Set if only one key has been slow. That may be a locked row, so other keys are not shed.
     only_key: Option<u64>,
     late_streak: Option<LateStreak>,
@@ -22,6 +26,8 @@ struct LateStreak {
     min_latency_ms: u64,
     /// By how much the latency must grow to show a queue. That of a slow server is steady, and after a stall it falls.
     growth_ms: u64,
+    /// `None` once the streak has started a period.
+    trial_at_ms: Option<u64>,
 }
 
 impl Overload {
@@ -34,56 +40,60 @@ impl Overload {
         self.period.prolong(request.deadline_ms, now_ms);
     }
 
-    /// Records the reply to a request that was not overtaken.
-    pub(super) fn replied(&mut self, request: &Position, speed: Speed, is_late: bool, now_ms: u64) {
+    /// Records a wave that has ended.
+    pub(super) fn observe(&mut self, wave: &Wave, has_queue: bool) {
         // While it is needed, shedding keeps the latency near three quarters of the deadline.
-        let is_slow = speed.has_queued && speed.latency_ms >= request.deadline_ms * 2 / 3;
-        if is_slow && self.period.includes(now_ms) {
-            self.prolong_if_useful(request, speed, now_ms);
+        let is_slow = has_queue && wave.latency_ms >= wave.deadline_ms * 2 / 3;
+        if is_slow && self.period.includes(wave.began_ms) {
+            self.prolong_if_useful(wave);
         }
-        if is_late {
-            self.count_late_reply(request, speed, now_ms);
+        if wave.late_replies > 0 {
+            self.count_late_replies(wave);
         } else {
             self.late_streak = None;
         }
     }
 
-    fn prolong_if_useful(&mut self, request: &Position, speed: Speed, now_ms: u64) {
+    fn prolong_if_useful(&mut self, wave: &Wave) {
         // An overloaded server keeps its throughput with a shorter backlog. One that is only slow loses it.
-        let has_lost_throughput = 3 * speed.backlog < self.first_speed.replies_in(speed.latency_ms);
-        if has_lost_throughput && 3 * speed.backlog < self.first_speed.backlog {
+        let has_lost_throughput = 3 * wave.backlog < self.first_wave.replies_in(wave.latency_ms);
+        if has_lost_throughput && 3 * wave.backlog < self.first_wave.backlog {
             self.period = Period::default();
             if let Some(streak) = &mut self.late_streak {
-                streak.growth_ms = speed.latency_ms;
+                streak.growth_ms = wave.latency_ms;
             }
             return;
         }
-        self.period.prolong(request.deadline_ms, now_ms);
-        if self.only_key != request.key_hash {
+        self.period.prolong(wave.deadline_ms, wave.began_ms);
+        if self.only_key != wave.slowest_key {
             self.only_key = None;
         }
     }
 
-    fn count_late_reply(&mut self, request: &Position, speed: Speed, now_ms: u64) {
+    fn count_late_replies(&mut self, wave: &Wave) {
         let streak = self.late_streak.get_or_insert(LateStreak {
             replies: 0,
-            only_key: request.key_hash,
-            min_latency_ms: speed.latency_ms,
-            growth_ms: request.deadline_ms / 8,
+            only_key: wave.slowest_key,
+            min_latency_ms: wave.latency_ms,
+            growth_ms: wave.deadline_ms / 8,
+            trial_at_ms: Some(wave.began_ms + TRIAL_DEADLINES * wave.deadline_ms),
         });
-        streak.replies = streak.replies.saturating_add(1);
-        streak.min_latency_ms = streak.min_latency_ms.min(speed.latency_ms);
-        if streak.only_key != request.key_hash {
+        streak.replies = streak.replies.saturating_add(wave.late_replies);
+        streak.min_latency_ms = streak.min_latency_ms.min(wave.latency_ms);
+        if streak.only_key != wave.slowest_key {
             streak.only_key = None;
         }
-        if streak.replies < MIN_LATE_REPLIES || speed.latency_ms < streak.min_latency_ms + streak.growth_ms {
+        let has_grown = wave.latency_ms > streak.min_latency_ms + streak.growth_ms;
+        let is_trial_due = streak.trial_at_ms.is_some_and(|at_ms| wave.began_ms >= at_ms);
+        if streak.replies < MIN_LATE_REPLIES || !(has_grown || is_trial_due) {
             return;
         }
-        if !self.period.includes(now_ms) {
-            self.first_speed = speed;
+        streak.trial_at_ms = None;
+        if !self.period.includes(wave.began_ms) {
+            self.first_wave = *wave;
             self.only_key = streak.only_key;
         }
-        self.period.start(request.deadline_ms, now_ms);
-        self.period.note_late_reply(speed.latency_ms);
+        self.period.start(wave.deadline_ms, wave.began_ms);
+        self.period.note_late_reply(wave.latency_ms);
     }
 }

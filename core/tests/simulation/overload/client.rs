@@ -107,6 +107,8 @@ impl Client {
         }
         let Some(first) = batch.first() else { return };
         queue.batches_in_flight += 1;
+        // Beside a slow batch, a second login shows that the server is up.
+        self.health(None).set_busy(matches!(self.store, Store::Postgres { .. }));
         self.health(None).asked(self.runtime.now_ms());
         let round_trip = self.round_trip(&first.command.key, batch.len() as u64 * self.operation_us());
         let client = self.clone();
@@ -117,7 +119,9 @@ impl Client {
         });
     }
 
-    fn end_batch(&self, batch: Vec<Request>) {
+    fn end_batch(&self, mut batch: Vec<Request>) {
+        // PostgreSQL replies in the order of its keys.
+        batch.sort_by(|one, other| one.command.key.cmp(&other.command.key));
         let (mut queue, now_ms) = (self.queue.lock().unwrap(), self.runtime.now_ms());
         queue.batches_in_flight -= 1;
         self.health(None).answered(now_ms, queue.batches_in_flight > 0);

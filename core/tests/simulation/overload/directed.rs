@@ -68,15 +68,15 @@ fn a_distant_store_recovers() {
 }
 
 #[test]
-fn a_slow_store_still_counts_every_call() {
+fn a_slow_store_counts_every_call_after_one_trial_of_shedding() {
     let mut world = world(Setup { on_failure: OnFailure::Local, keys: 1, ..LARGE });
-    world.traffic(100, 1);
-    for distance_ms in [900, 1_200, 850] {
+    for (distance_ms, seconds) in [(1, 1), (900, 1), (1_200, 60), (850, 5)] {
         world.server().distance_ms = distance_ms;
-        world.traffic(100, 5);
+        world.traffic(100, seconds);
     }
     world.runtime.run_for(1_000);
-    assert_eq!(world.used("0"), 1_600);
+    let uncounted = 6_700 - world.used("0");
+    assert!(uncounted < 300, "{uncounted}");
 }
 
 #[test]

@@ -67,6 +67,8 @@ fn random_setup(random: &mut Random, has_jobs: bool) -> (Setup, u64) {
     match setup.store {
         // Five batches a second, so the distance sets the capacity.
         Store::Postgres { .. } if processes == 1 => setup = Setup { capacity: 1_000_000, distance_ms: 199, ..setup },
+        // The server does, so batches grow and take longer.
+        Store::Postgres { .. } if random.one_in(2) => setup.store = Store::Postgres { batch: 64 },
         Store::Redis | Store::Cluster | Store::Through => setup.distance_ms = random.pick(&[0, 10, 100, 300]),
         _ => {}
     }
