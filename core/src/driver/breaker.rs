@@ -82,7 +82,9 @@ impl Breaker {
 
     pub(super) fn sending(&mut self, now_ms: u64) {
         self.sent_ms = now_ms;
-        if !self.transport.has_connections() {
+        if self.transport.has_connections() {
+            self.health.notice_pause(now_ms);
+        } else {
             self.health.asked(now_ms);
             self.sent_epoch = self.health.epoch();
         }

@@ -120,7 +120,7 @@ impl Health {
     pub fn failed(&self, now_ms: u64, cause: &dyn fmt::Display) {
         let mut state = self.state.lock();
         if let Some(asked_ms) = state.silent_since_ms.or(state.last_asked_ms) {
-            state.staleness.connection_failed(asked_ms, now_ms);
+            state.staleness.notice_silence(asked_ms, now_ms);
         }
         drop(state);
         self.failed_with(now_ms, cause.to_string());
@@ -279,6 +279,18 @@ impl Health {
         let mut state = self.state.lock();
         self.notice_freeze(&mut state, now_ms);
         state.staleness.request_failed(sent_ms);
+    }
+
+    /// Looks for a freeze since the last failure, before a request is sent. That request starts a new silence, which
+    /// would make the failures of older connections look fresh.
+    pub(super) fn notice_pause(&self, now_ms: u64) {
+        if !self.is_troubled() {
+            return;
+        }
+        let mut state = self.state.lock();
+        if let (None, Some(asked_ms)) = (state.silent_since_ms, state.last_asked_ms) {
+            state.staleness.notice_silence(asked_ms, now_ms);
+        }
     }
 
     /// Only a store with connections has a background probe, and those need an operating system.

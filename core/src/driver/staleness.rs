@@ -40,9 +40,9 @@ impl Staleness {
         true
     }
 
-    /// Records that a connection has failed which had been silent since `asked_ms`. Without a probe there is no timer to
+    /// Records that a server with a failed connection has been silent since `asked_ms`. Without a probe there is no timer to
     /// show a freeze. But nobody has timed out on that silence, so after a long one the process may just have thawed.
-    pub(super) fn connection_failed(&mut self, asked_ms: u64, now_ms: u64) {
+    pub(super) fn notice_silence(&mut self, asked_ms: u64, now_ms: u64) {
         if self.timer_due_ms.is_none() && now_ms > asked_ms + STALE_MS {
             self.turn_stale(now_ms);
         }

@@ -88,3 +88,16 @@ fn failures_that_a_thaw_brings_are_stale_without_a_probe_too() {
     world.lose_connections(5);
     time_out(&world);
 }
+
+#[test]
+fn a_request_after_the_thaw_does_not_make_older_failures_fresh() {
+    let world = World::new("1000/hour", Allow);
+    drop(world.check("ada", 1));
+    world.lose_connections(1);
+    world.advance(60_000);
+    let _in_flight = world.check("bob", 1);
+    // The other connections from before the freeze end only now.
+    world.lose_connections(4);
+    time_out(&world);
+    assert_eq!(decided_at_once_by(&world), DecidedBy::Nobody);
+}
