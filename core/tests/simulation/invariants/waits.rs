@@ -7,6 +7,9 @@ use crate::scenario::Verb;
 use ratelimit_core::driver::{CallError, Failure, OnFailure, Operation};
 use ratelimit_core::{DecidedBy, WaitError};
 
+/// The pause of a waiter after a try that a busy store has not answered by its deadline.
+const BUSY_PAUSE_MS: u64 = 50;
+
 pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
     for call in history.calls.iter().filter(|call| call.waits() && call.ended != NEVER) {
         history
@@ -124,7 +127,8 @@ fn meets_timeout(history: &History<'_>, call: &CallRecord, slot: Slot) -> bool {
     requests().filter(has_timed_out).any(|it| it.sent < call.ended && last_reply.is_none_or(|reply| reply < it.read))
 }
 
-/// Returns whether at each moment of a wait a try was in flight, or a denial held that this process had not lifted.
+/// Returns whether at each moment of a wait a try was in flight or had just timed out, or a denial held that this process
+/// had not lifted.
 fn is_prompt(history: &History<'_>, call: &CallRecord, slot: Slot) -> bool {
     let waiters: Vec<_> = history.calls_for(slot).filter(|other| other.waits() && other.overlaps(call)).collect();
     let frees = |it: &&Request| {
@@ -133,10 +137,19 @@ fn is_prompt(history: &History<'_>, call: &CallRecord, slot: Slot) -> bool {
             && it.frees_permits()
     };
     let mut reasons = Vec::new();
-    for request in history.requests_for(slot).filter(|it| it.is_check()) {
-        if waiters.iter().any(|waiter| waiter.id == request.call) {
-            reasons.push((request.sent.ms, request.read.min(history.calls[request.call].ended).ms));
+    for waiter in &waiters {
+        // Under a block that the store has not confirmed, a try only peeks.
+        let is_try = |it: &&Request| it.call == waiter.id && matches!(it.operation, Operation::Decide { .. });
+        let deadline_ms = history.scenario.handles[waiter.action.parts[0].handle].options.deadline_ms;
+        for request in history.requests_for(slot).filter(is_try) {
+            reasons.push((request.sent.ms, request.read.min(waiter.ended).ms));
+            let due_ms = request.sent.ms + deadline_ms;
+            if request.is_late && request.read.ms >= due_ms {
+                reasons.push((due_ms, waiter.ended.ms.min(due_ms + BUSY_PAUSE_MS)));
+            }
         }
+    }
+    for request in history.requests_for(slot).filter(|it| it.is_check()) {
         let Some(denial) = request.denial() else { continue };
         let freed = history.requests.iter().filter(frees).filter(|it| it.key.is_some() || it.operation.key().is_none());
         let freed_ms = freed.filter(|it| it.read > request.read).map(|it| it.read.ms).min().unwrap_or(NEVER.ms);
