@@ -29,6 +29,8 @@ pub(super) struct Grant {
     pub(super) is_reservation: bool,
     /// Whether it exists only because the network has repeated a put.
     pub(super) is_by_duplicate: bool,
+    /// Whether the store's clock was behind the key's, so that it lasts longer than `lease_ms`.
+    pub(super) is_postdated: bool,
 }
 
 impl Store {
@@ -88,7 +90,8 @@ impl Store {
             let is_by_duplicate = is_duplicate && old.is_none_or(|old| old.is_by_duplicate);
             let is_reservation = command.purpose == Purpose::Reservation;
             let (first_number, at_ms) = (command.first_number, decision.at_ms);
-            self.grants.push(Grant { id, first_number, at_ms, is_reservation, is_by_duplicate });
+            let is_postdated = at_ms > self.now_ms;
+            self.grants.push(Grant { id, first_number, at_ms, is_reservation, is_by_duplicate, is_postdated });
         }
     }
 

@@ -37,9 +37,11 @@ impl World {
                 let Some(trace) = process.ids.of_grant(grant).copied() else { continue };
                 // Other writers of the key can win every swap against a process that has no fault of its own.
                 let awaits_resend = trace.release_contended_ms.is_some_and(|at_ms| now_ms <= at_ms + RESEND_MS);
+                let outlasts_release = grant.is_postdated && now_ms > trace.needed_ms + self.setup.lease_ms;
                 let is_excused = Some(trace.put_ms) <= given_up_ms
                     || grant.is_by_duplicate
                     || awaits_resend
+                    || outlasts_release
                     || now_ms <= free_by_ms(process, &trace);
                 assert!(is_excused, "a place is not free at {now_ms}: {:?} until {}", trace.origin, trace.needed_ms);
             }
