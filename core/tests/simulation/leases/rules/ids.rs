@@ -21,6 +21,8 @@ pub(super) struct Trace {
     pub(super) put_ms: u64,
     /// When a lease or a call last had a use for its grant.
     pub(super) needed_ms: u64,
+    /// When the process read the error of its attempt.
+    pub(super) failed_ms: Option<u64>,
     pub(super) is_released: bool,
     /// When its release last ended at the deadline after a lost swap.
     pub(super) release_contended_ms: Option<u64>,
@@ -50,6 +52,7 @@ impl Ids {
             origin,
             put_ms: 0,
             needed_ms: now_ms,
+            failed_ms: None,
             is_released: false,
             release_contended_ms: None,
             contended: None,
@@ -74,6 +77,7 @@ impl Ids {
             }
             (Event::Read(_, Err(Failure::Contended(_))), Purpose::Renewal) => trace.contended = Some(command.number),
             (Event::Read(_, Err(Failure::Contended(_))), Purpose::Release) => trace.release_contended_ms = Some(now_ms),
+            (Event::Read(_, Err(Failure::Error(_))), Purpose::Attempt) => trace.failed_ms = Some(now_ms),
             (Event::Read(..), _) if trace.contended == Some(command.number) => {}
             (Event::Read(_, Ok(Reply::Decision(decision))), _) if decision.is_allowed() => {
                 trace.granted = Some((*command, now_ms));

@@ -75,7 +75,9 @@ fn may_be_postponed(trace: &Trace, resumed_ms: u64) -> bool {
         Origin::Attempt if trace.needed_ms >= trace.put_ms + DEADLINE_MS => trace.put_ms,
         // Only a renewal shows which of the degraded leases is still held.
         Origin::Fallback => trace.put_ms,
-        Origin::Attempt | Origin::Lease => trace.needed_ms,
+        // An attempt that has failed looks needed for as long as other waiters have attempts in flight.
+        Origin::Attempt => trace.needed_ms.min(trace.failed_ms.unwrap_or(u64::MAX)),
+        Origin::Lease => trace.needed_ms,
     };
     last_use_ms <= resumed_ms
 }
