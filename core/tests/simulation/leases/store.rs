@@ -16,6 +16,8 @@ pub(super) struct Store {
     record: Vec<u8>,
     ids: LeaseIds,
     grants: Vec<Grant>,
+    /// Each ID that has had a tombstone, and when that expires.
+    tombstones: Vec<(LeaseId, u64)>,
     /// The time of the newest grant. The key's clock does not go back before it.
     granted_ms: u64,
 }
@@ -31,6 +33,8 @@ pub(super) struct Grant {
     pub(super) is_by_duplicate: bool,
     /// Whether the store's clock was behind the key's, so that it lasts longer than `lease_ms`.
     pub(super) is_postdated: bool,
+    /// Whether it is from a renewal that arrived after its ID's tombstone had expired.
+    pub(super) is_revived: bool,
 }
 
 impl Store {
@@ -43,6 +47,7 @@ impl Store {
             record: Vec::new(),
             ids: LeaseIds::read(&[], lease_ms).unwrap(),
             grants: Vec::new(),
+            tombstones: Vec::new(),
             granted_ms: 0,
         }
     }
@@ -79,6 +84,9 @@ impl Store {
         if let Query::Lease { id, action: LeaseAction::Drop | LeaseAction::Bury, .. } = command.query {
             self.grants.retain(|grant| grant.id != id);
         }
+        if let Query::Lease { id, action: LeaseAction::Bury, .. } = command.query {
+            self.tombstones.push((id, self.now_ms + self.lease_ms));
+        }
         let Reply::Decision(decision) = reply else { return };
         if !decision.is_allowed() || command.purpose == Purpose::Probe {
             return;
@@ -91,7 +99,10 @@ impl Store {
             let is_reservation = command.purpose == Purpose::Reservation;
             let (first_number, at_ms) = (command.first_number, decision.at_ms);
             let is_postdated = at_ms > self.now_ms;
-            self.grants.push(Grant { id, first_number, at_ms, is_reservation, is_by_duplicate, is_postdated });
+            let is_revived = command.purpose == Purpose::Renewal
+                && self.tombstones.iter().any(|(buried, ends_ms)| *buried == id && *ends_ms <= at_ms);
+            let grant = Grant { id, first_number, at_ms, is_reservation, is_by_duplicate, is_postdated, is_revived };
+            self.grants.push(grant);
         }
     }
 

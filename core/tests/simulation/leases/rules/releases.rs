@@ -40,6 +40,7 @@ impl World {
                 let outlasts_release = grant.is_postdated && now_ms > trace.needed_ms + self.setup.lease_ms;
                 let is_excused = Some(trace.put_ms) <= given_up_ms
                     || grant.is_by_duplicate
+                    || grant.is_revived
                     || awaits_resend
                     || outlasts_release
                     || now_ms <= free_by_ms(process, &trace);
