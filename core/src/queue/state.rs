@@ -140,7 +140,12 @@ impl State {
     /// Lets the first waiter of a key try at once, unless it was the first one `before`. Returns its waker.
     pub(super) fn promote_if_changed(&mut self, key: u64, before: Option<At>) -> Option<Waker> {
         let first = self.first(key).filter(|first| Some(*first) != before)?;
+        let last_try = before.and_then(|before| self.waiters.get(&before)).map(|before| before.remote.was_busy);
         let waiter = self.waiters.get_mut(&first)?;
+        // Only the first waiter knows how the key's last try has ended.
+        if let Some(was_busy) = last_try {
+            waiter.remote.was_busy = was_busy;
+        }
         waiter.try_at_ms = 0;
         waiter.was_denied = false;
         waiter.waker.take()

@@ -18,9 +18,9 @@ pub(crate) fn are_fixed() -> bool {
 }
 
 /// Runs a simulation with each seed, and lists those with which it panics.
-pub(crate) fn run(fixed: impl Iterator<Item = u32>, mut simulate: impl FnMut(u64)) {
+pub(crate) fn run(fixed: impl Iterator<Item: Into<u64>>, mut simulate: impl FnMut(u64)) {
     let seeds: Vec<u64> = if are_fixed() {
-        fixed.map(u64::from).collect()
+        fixed.map(Into::into).collect()
     } else {
         let first = variable("RATELIMIT_SEED").unwrap_or_else(new_seed);
         (first..first + variable("SEEDS").unwrap_or(1)).collect()

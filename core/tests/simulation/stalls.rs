@@ -24,8 +24,8 @@ pub(crate) fn strikes(network: &mut Network, call: &CallRecord) -> bool {
 }
 
 /// Runs what `change` makes of each seed's scenario. It must satisfy `judge` and the other invariants.
-fn each(count: u32, change: impl Fn(&mut Scenario, &mut Random), judge: impl Fn(&History<'_>)) {
-    seeds::run(0..count, |seed| {
+fn each(fixed: impl Iterator<Item = u64>, change: impl Fn(&mut Scenario, &mut Random), judge: impl Fn(&History<'_>)) {
+    seeds::run(fixed, |seed| {
         let mut random = Random(seed);
         let mut scenario = Scenario::new(&mut random);
         scenario.faults.push(Fault::StalledCaller);
@@ -99,13 +99,15 @@ fn assert_only_stalled_calls_are_passed(history: &History<'_>) {
 
 #[test]
 fn the_other_invariants_hold_while_waiters_pass() {
-    each(150, |_, _| {}, |history| assert!(history.leaks.is_empty()));
+    // Here a waiter times out after a failed try, and behind one that has passed a stalled waiter since.
+    let regression = 1_798_607_862_984_181;
+    each((0..150).chain([regression]), |_, _| {}, |history| assert!(history.leaks.is_empty()));
 }
 
 #[test]
 fn waiters_pass_exactly_the_stalled_ones() {
     each(
-        150,
+        0..150,
         |scenario, random| only_waiters(scenario, random, &[Verb::Consume]),
         |history| {
             assert_nobody_is_held_up(history);
@@ -117,5 +119,5 @@ fn waiters_pass_exactly_the_stalled_ones() {
 #[test]
 fn stalled_calls_over_several_limiters_hold_up_nobody() {
     let verbs = [Verb::Consume, Verb::ConsumeAll, Verb::ConsumeAll];
-    each(150, |scenario, random| only_waiters(scenario, random, &verbs), assert_nobody_is_held_up);
+    each(0..150, |scenario, random| only_waiters(scenario, random, &verbs), assert_nobody_is_held_up);
 }

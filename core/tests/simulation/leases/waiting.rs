@@ -23,7 +23,7 @@ fn a_queue_drains_although_calls_arrive_faster_than_round_trips() {
 
 #[test]
 fn waiters_that_check_together_are_served_in_order() {
-    seeds::run(0..10, |seed| {
+    seeds::run(0..10_u64, |seed| {
         let mut world =
             World::new(Random(seed), Setup { reorders: seed % 2 == 1, ..PLAIN }, &[CLIENT, SERVER, ANONYMOUS]);
         for call in 0..150 {
