@@ -2,10 +2,12 @@
 
 use super::Violations;
 use super::evidence::Evidence;
-use crate::history::{CallRecord, Delivery, History, Request};
+use crate::history::{Delivery, History, Request};
 use crate::scenario::{StoreKind, Verb};
 use ratelimit_core::DecidedBy;
 use ratelimit_core::driver::{Failure, OnFailure};
+
+const PROBE_PAUSE_MS: u64 = 250;
 
 pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
     for made in history.deliveries().filter(|made| made.call.takes() || made.call.is(&[Verb::Peek])) {
@@ -29,7 +31,7 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
                 "2 fail open: only while the key's server has failed",
             );
             violations.require(had_fault(history, made), call, "2 fail open: a healthy shard is probed at once");
-            violations.require(is_recent(&evidence, call), call, "2 fail open: never for an old failure");
+            violations.require(is_recent(history, &evidence, made), call, "2 fail open: never for an old failure");
             let is_stuck =
                 history.requests_of(call).all(|request| matches!(request.result, Some(Err(Failure::Stuck(_)))));
             let is_file = history.scenario.store == StoreKind::File;
@@ -47,7 +49,13 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
 }
 
 /// Returns whether a fault has ended in the last two seconds, or unread probes have followed it without such a gap.
-fn is_recent(evidence: &Evidence<'_>, call: &CallRecord) -> bool {
+fn is_recent(history: &History<'_>, evidence: &Evidence<'_>, made: Delivery<'_>) -> bool {
+    let call = made.call;
+    // A freeze counts only from when the timer of the background probe is due.
+    let unnoticed_ms = |since_ms| match history.scenario.store {
+        StoreKind::Connections => frozen_ms(history, made, since_ms).min(PROBE_PAUSE_MS),
+        _ => 0,
+    };
     let until_ms = evidence.requests.iter().filter(|it| it.sent < call.ended).fold(0, |until_ms: u64, request| {
         let is_unread_probe = request.sent.ms < until_ms && evidence.seen(request) > call.started;
         let last = if request.fault.is_some() {
@@ -55,7 +63,7 @@ fn is_recent(evidence: &Evidence<'_>, call: &CallRecord) -> bool {
         } else {
             is_unread_probe.then_some(request.sent)
         };
-        until_ms.max(last.map_or(0, |at| at.ms + 2_000))
+        until_ms.max(last.map_or(0, |at| at.ms + 2_000 + unnoticed_ms(at.ms)))
     });
     call.started.ms < until_ms
 }
