@@ -154,7 +154,22 @@ impl<'a> Evidence<'a> {
         let since = errors.fold(self.alive(call.started), Stamp::max);
         // The driver notices a freeze within the millisecond of the thaw.
         let frozen_ms: u64 = freezes().filter(|it| it.until.ms >= since.ms).map(|it| it.until.ms - it.from.ms).sum();
-        self.has_connections() && (frozen_ms > 2_000 || self.has_failed_after_long_silence(call))
+        self.has_connections()
+            && (frozen_ms > 2_000 || self.has_failed_after_long_silence(call) || self.has_paused_after_failure(call))
+    }
+
+    /// Returns whether a connection was lost in a pause of two seconds between requests, which looks like a freeze, and
+    /// no later request has failed.
+    fn has_paused_after_failure(&self, call: &CallRecord) -> bool {
+        let alive = self.alive(call.started);
+        let errors = || self.requests.iter().filter(|it| self.is_error(it));
+        self.requests.windows(2).any(|pair| {
+            let (last, next) = (pair[0].sent, pair[1].sent);
+            next.ms > last.ms + 2_000
+                && next < call.started
+                && errors().any(|lost| (last.max(alive)..next).contains(&lost.arrived))
+                && !errors().any(|it| it.sent >= next && it.read < call.started && !it.is_late)
+        })
     }
 
     /// Returns whether a connection was lost after two silent seconds, which looks like a thaw, and no call has failed since.
