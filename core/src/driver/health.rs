@@ -84,6 +84,9 @@ impl Health {
     /// Reports a reply, even a late one. `expects_more` says whether other requests are still in flight.
     pub fn answered(&self, now_ms: u64, expects_more: bool) {
         let mut state = self.state.lock();
+        if expects_more && let Some(asked_ms) = state.silent_since_ms.or(state.last_asked_ms) {
+            state.staleness.silence_ended(asked_ms, now_ms);
+        }
         (state.answered_ms, state.silent_since_ms) = (now_ms, expects_more.then_some(now_ms));
         (state.missed_ms, state.failures, state.last_error) = (None, 0, None);
         (state.fails_all_keys, state.other_key_probe_at_ms) = (false, 0);
@@ -122,6 +125,7 @@ impl Health {
         if let Some(asked_ms) = state.silent_since_ms.or(state.last_asked_ms) {
             state.staleness.notice_silence(asked_ms, now_ms);
         }
+        state.staleness.connection_failed(now_ms);
         drop(state);
         self.failed_with(now_ms, cause.to_string());
     }

@@ -18,6 +18,8 @@ pub(super) struct Staleness {
     thawed_ms: u64,
     /// By how much the timer was late since the last evidence, or since that became stale.
     late_ms: u64,
+    /// Until when failures may be from a freeze whose replies were read first.
+    backlog_until_ms: u64,
     is_stale: bool,
     /// Whether a call has yet to go to the server for new evidence.
     needs_call: bool,
@@ -44,6 +46,21 @@ impl Staleness {
     /// show a freeze. But nobody has timed out on that silence, so after a long one the process may just have thawed.
     pub(super) fn notice_silence(&mut self, asked_ms: u64, now_ms: u64) {
         if self.timer_due_ms.is_none() && now_ms > asked_ms + STALE_MS {
+            self.turn_stale(now_ms);
+        }
+    }
+
+    /// Records a reply while other requests are in flight. After a freeze, their failures are read just after it.
+    pub(super) fn silence_ended(&mut self, asked_ms: u64, now_ms: u64) {
+        let has_thawed = self.is_stale && now_ms < self.thawed_ms + FREEZE_MS;
+        if has_thawed || now_ms > self.timer_due_ms.unwrap_or(asked_ms) + STALE_MS {
+            self.backlog_until_ms = now_ms + FREEZE_MS;
+        }
+    }
+
+    /// Records the loss of a connection.
+    pub(super) fn connection_failed(&mut self, now_ms: u64) {
+        if now_ms < mem::take(&mut self.backlog_until_ms) {
             self.turn_stale(now_ms);
         }
     }

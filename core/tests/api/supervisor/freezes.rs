@@ -101,3 +101,13 @@ fn a_request_after_the_thaw_does_not_make_older_failures_fresh() {
     time_out(&world);
     assert_eq!(decided_at_once_by(&world), DecidedBy::Nobody);
 }
+
+#[test]
+fn a_reply_that_a_thaw_brings_does_not_make_its_failures_fresh() {
+    let world = World::new("1000/hour", Allow);
+    drop(world.check("ada", 1));
+    world.advance(60_000);
+    world.server.health.answered(60_000, true);
+    world.lose_connections(5);
+    time_out(&world);
+}
