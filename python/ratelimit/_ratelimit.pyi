@@ -465,7 +465,7 @@ class _Lease:
     @property
     def decision(self) -> Decision: ...
     def renew(self, loop_id: int, max_in_flight: int) -> _Call[None] | None:
-        """Returns the call that renews all leases through the user's client, unless it runs already."""
+        """Returns the call that renews an event loop's leases through the user's client, unless it runs already."""
     def release(self) -> _Call[None] | None: ...
 
 @final

@@ -94,7 +94,11 @@ impl Work<AcquireResult> for Acquire {
         let left_ms = self.ends_ms.saturating_sub(places.now_ms());
 
         if let Some((outcome, duration_ms)) = self.poll_attempt(left_ms, waker)? {
-            let max_pause_ms = (PAUSE_FACTOR * duration_ms).clamp(SHORT_PAUSE_MS, LONG_PAUSE_MS);
+            // An attempt that is shed takes no time, although the store is slow.
+            let is_shed =
+                duration_ms == 0 && outcome.was_busy() == Some(true) && places.wide.is_shedding(self.waiter.key());
+            let max_pause_ms =
+                if is_shed { LONG_PAUSE_MS } else { (PAUSE_FACTOR * duration_ms).clamp(SHORT_PAUSE_MS, LONG_PAUSE_MS) };
             let until_ms = places.steady_ms() + places.ledger.pause_ms(max_pause_ms, places.process);
             self.phase = Phase::Paused { until_ms };
             if let Some(acquired) = self.handle(outcome, left_ms) {

@@ -21,6 +21,8 @@ const MAX_IN_FLIGHT: usize = 512;
 const MAX_IDLE_MS: u64 = 5_000;
 /// The longest time for which a store that works again misses a lease.
 const MAX_UNCOUNTED_MS: u64 = 3_000;
+/// The same for a store that is overloaded.
+const MAX_YIELD_MS: u64 = 5_000;
 /// How often a renewer looks for room while others fill the cap.
 const FULL_POLL_MS: u64 = 20;
 
@@ -267,10 +269,10 @@ impl Drop for Renewal {
 }
 
 impl Claim {
-    /// Returns whether a lease that the fallback has granted stays unknown to an overloaded store, until its first regular
-    /// renewal. Otherwise a job that was shed would cost the store as much as any other.
+    /// Returns whether a lease that the fallback has granted stays unknown to an overloaded store for now.
+    /// Otherwise a short job that was shed would cost the store as much as any other.
     fn yields_to_checks(&self, now_ms: u64) -> bool {
-        let is_early = now_ms < self.acquired_ms + next_renewal_ms(self.places.lease_ms, true);
+        let is_early = now_ms < self.acquired_ms + next_renewal_ms(self.places.lease_ms, true).min(MAX_YIELD_MS);
         is_early && self.places.wide.is_shedding(self.key.as_key())
     }
 

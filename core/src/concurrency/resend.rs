@@ -221,7 +221,7 @@ impl Resender {
                 return Some(self.next_round_ms - now_ms);
             }
             let has_kept_up = self.answered > 0 && !self.was_busy;
-            let count = if has_kept_up { PER_ROUND } else { self.answered };
+            let count = if has_kept_up { PER_ROUND } else { PER_ROUND.min(2 * self.answered) };
             let in_flight = send_round(places, schedule, count.min(max_in_flight), self.answered);
             *self = Resender { in_flight, next_round_ms: now_ms + ROUND_MS, answered: 0, was_busy: false };
         }

@@ -130,7 +130,8 @@ impl InFlight {
         outcome
     }
 
-    /// Handles a result that has no caller any more. This may run on a thread of the store, so it calls no user code.
+    /// Handles a result that has no caller any more. This may run on a thread of the store, so it calls no clock or warning
+    /// callback of the user's.
     pub(super) fn finish_late(mut self, result: Result<Reply, Failure>) {
         let arrived_ms = self.supervisor.limit.clock.now_ms();
         self.breaker.observe_late(&result, arrived_ms);
@@ -194,6 +195,7 @@ impl InFlight {
             query: query.map(OwnedKey::new),
             at_ms: self.at_ms,
             mode,
+            since_ms: now_ms,
             on_freed: self.on_freed.take(),
             held_ticket: mem::take(&mut self.is_expected).then_some(self.ticket.number),
         };

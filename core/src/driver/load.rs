@@ -86,12 +86,17 @@ impl Load {
         if let Some(useful_ms) = useful_ms {
             // The backlog may be lost with its connection, and then only a new request can show that.
             let is_probe = now_ms >= state.last_sent_ms + deadline_ms;
-            let is_bounded = state.overload.applies_to(key_hash, deadline_ms, now_ms) && !is_probe;
-            if is_bounded && backlog > state.wave.replies_in(useful_ms * 3 / 4) {
-                return None;
+            if state.overload.applies_to(key_hash, deadline_ms, now_ms) && !is_probe {
+                let is_shed = backlog > state.wave.replies_in(useful_ms * 3 / 4);
+                state.overload.count_check(is_shed);
+                if is_shed {
+                    return None;
+                }
             }
             let margin_ms = state.margin.ms(deadline_ms, now_ms).min(useful_ms / 2);
-            send_until_ms = send_until_ms.min(now_ms + useful_ms - margin_ms);
+            if margin_ms > 0 {
+                send_until_ms = send_until_ms.min(now_ms + useful_ms - margin_ms);
+            }
         }
         state.sent += 1;
         state.last_sent_ms = now_ms;

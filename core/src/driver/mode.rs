@@ -1,5 +1,6 @@
 //! Who sends a request. That decides how long it may take, and what happens if the store fails.
 
+use super::request::LATE_MS;
 use crate::operation::Operation;
 
 /// How long a request may go on after the timeout of its call, unless the deadline is shorter.
@@ -49,10 +50,18 @@ impl Mode {
         matches!(self, Mode::Immediate | Mode::Waiting { .. } | Mode::LeaseAttempt { .. })
     }
 
-    /// Returns whether an overloaded store may be spared the request: it is of no use once its caller has left.
-    pub(super) fn can_shed<K>(self, operation: &Operation<K>) -> bool {
-        matches!(self, Mode::Immediate | Mode::Waiting { .. } | Mode::LeaseAttempt { .. })
-            && matches!(operation, Operation::Decide { .. } | Operation::Remaining(_))
+    /// Returns how soon a request must be answered to be worth sending to an overloaded store. `None` if it is never shed.
+    pub(super) fn useful_ms<K>(self, operation: &Operation<K>, deadline_ms: u64) -> Option<u64> {
+        if !matches!(operation, Operation::Decide { .. } | Operation::Remaining(_)) {
+            return None;
+        }
+        let longest_ms = match self {
+            // Attempts that wait for longer would hold up releases, which have only a deadline.
+            Mode::Immediate | Mode::LeaseAttempt { .. } => deadline_ms,
+            Mode::Waiting { .. } => deadline_ms.max(LATE_MS),
+            _ => return None,
+        };
+        Some(self.timeout_ms(deadline_ms).min(longest_ms))
     }
 
     /// Returns whether the fallback and the deny cache may answer in the place of the store.

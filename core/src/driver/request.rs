@@ -135,7 +135,7 @@ impl Supervisor {
             Mode::Rollback { .. } | Mode::LeaseRelease { is_last_try: true } => now_ms + LATE_MS,
             Mode::Immediate | Mode::Waiting { .. } | Mode::Resend { .. } => ends_ms.min(now_ms + deadline_ms),
         };
-        let useful_ms = mode.can_shed(&operation).then(|| timeout_ms.min(LATE_MS.max(deadline_ms)));
+        let useful_ms = mode.useful_ms(&operation, deadline_ms);
         let candidate = Candidate { key_hash: in_flight.ticket.key_hash(), deadline_ms, send_until_ms, useful_ms };
         let Some(position) = in_flight.breaker.health.load.admit(candidate, now_ms) else {
             return Started::Done(in_flight.finish(Err(Failure::Busy(SHED.into()))));

@@ -16,18 +16,26 @@ use alloc::sync::{Arc, Weak};
 
 /// Bounds the memory. Further rollbacks push the oldest ones out to the server.
 const MAX_QUEUED: usize = 100_000;
+/// The queue stalls if the event loop of its tasks stops. After this time a rollback might free the permits of later calls.
+const MAX_AGE_MS: u64 = 120_000;
 
 pub(super) struct Rollback {
     pub(super) supervisor: Arc<Supervisor>,
     pub(super) query: Query<OwnedKey>,
     pub(super) at_ms: Option<u64>,
     pub(super) mode: Mode,
+    /// When the grant arrived.
+    pub(super) since_ms: u64,
     pub(super) on_freed: Option<OnFreed>,
     /// The number of the check's ticket, if the limit's late grants have a hold for it.
     pub(super) held_ticket: Option<u64>,
 }
 
 impl Rollback {
+    fn has_expired(&self) -> bool {
+        self.supervisor.steady_ms() >= self.since_ms + MAX_AGE_MS
+    }
+
     /// Starts the request. A background task reads its reply once the result is dropped.
     pub(super) fn send(self) -> Started {
         let mut started = self.supervisor.start_request(self.query.map(OwnedKey::as_key), self.at_ms, self.mode);
@@ -62,7 +70,7 @@ impl Rollbacks {
     }
 
     pub(super) fn has_queued(&self) -> bool {
-        !self.0.lock().queued.is_empty()
+        self.0.lock().queued.back().is_some_and(|newest| !newest.has_expired())
     }
 
     /// Records the end of a rollback's request, with or without a reply.
@@ -74,6 +82,18 @@ impl Rollbacks {
         self.send_while_room(load);
     }
 
+    fn send(&self, rollback: Rollback, load: &Load) {
+        if rollback.has_expired() {
+            return;
+        }
+        // If its key has moved to another server, its end is not reported here.
+        if let Started::Sent(request) = rollback.send()
+            && let Some(number) = request.number_in(load)
+        {
+            self.0.lock().in_flight.push_back(number);
+        }
+    }
+
     fn send_while_room(&self, load: &Load) {
         let mut state = self.0.lock();
         if state.sender.strong_count() > 0 {
@@ -82,14 +102,10 @@ impl Rollbacks {
         // Unlike a flag, this also ends if a user's store panics.
         let sending = Arc::new(());
         state.sender = Arc::downgrade(&sending);
-        while let Some(rollback) = state.take_next(load) {
+        state.update(load);
+        while let Some(rollback) = state.take_next() {
             drop(state);
-            // If its key has moved to another server, its end is not reported here.
-            if let Started::Sent(request) = rollback.send()
-                && let Some(number) = request.number_in(load)
-            {
-                self.0.lock().in_flight.push_back(number);
-            }
+            self.send(rollback, load);
             state = self.0.lock();
         }
         drop(sending);
@@ -100,19 +116,19 @@ impl Rollbacks {
 }
 
 impl State {
-    fn take_next(&mut self, load: &Load) -> Option<Rollback> {
+    fn update(&mut self, load: &Load) {
+        let Some(Rollback { supervisor, .. }) = self.queued.front() else { return };
+        // One more for each reply doubles it in a round trip.
+        let if_idle = self.max_in_flight + 1;
+        self.max_in_flight = load.cleanup_share(if_idle, supervisor.settings.deadline_ms, supervisor.steady_ms());
         // One that was overtaken may be lost, and must not hold up the others.
         let answered = load.answered();
         while self.in_flight.front().is_some_and(|number| *number <= answered) {
             self.in_flight.pop_front();
         }
-        let supervisor = &self.queued.front()?.supervisor;
-        let (deadline_ms, now_ms) = (supervisor.settings.deadline_ms, supervisor.steady_ms());
-        let share = load.cleanup_share(0, deadline_ms, now_ms);
-        // The share dwindles if little else goes to a distant server, so it falls only for the sake of checks.
-        if share > self.max_in_flight || load.is_shedding(None, deadline_ms, now_ms) {
-            self.max_in_flight = share;
-        }
+    }
+
+    fn take_next(&mut self) -> Option<Rollback> {
         let has_room = self.in_flight.len() < self.max_in_flight || self.queued.len() > MAX_QUEUED;
         if has_room { self.queued.pop_front() } else { None }
     }

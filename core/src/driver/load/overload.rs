@@ -15,6 +15,9 @@ pub(super) struct Overload {
     period: Period,
     /// The replies that started the period.
     first_wave: Wave,
+    /// The checks since then.
+    shed: u64,
+    admitted: u64,
     /// Set if only one key has been slow. That may be a locked row, so other keys are not shed.
     only_key: Option<u64>,
     late_streak: Option<LateStreak>,
@@ -33,6 +36,14 @@ struct LateStreak {
 impl Overload {
     pub(super) fn applies_to(&self, key_hash: Option<u64>, deadline_ms: u64, now_ms: u64) -> bool {
         self.period.applies_to(deadline_ms, now_ms) && (self.only_key.is_none() || self.only_key == key_hash)
+    }
+
+    pub(super) fn count_check(&mut self, is_shed: bool) {
+        if is_shed {
+            self.shed += 1;
+        } else {
+            self.admitted += 1;
+        }
     }
 
     /// Replies can be too late for anyone to read them, so a timeout is a sign of a long queue too.
@@ -64,7 +75,12 @@ impl Overload {
             }
             return;
         }
-        self.period.prolong(wave.deadline_ms, wave.began_ms);
+        // The lost throughput cannot explain so much shedding, and even a second without it would queue many seconds of work.
+        if self.shed > 2 * self.admitted {
+            self.period.start(wave.deadline_ms, wave.began_ms);
+        } else {
+            self.period.prolong(wave.deadline_ms, wave.began_ms);
+        }
         if self.only_key != wave.slowest_key {
             self.only_key = None;
         }
@@ -91,6 +107,8 @@ impl Overload {
         streak.trial_at_ms = None;
         if !self.period.includes(wave.began_ms) {
             self.first_wave = *wave;
+            self.shed = 0;
+            self.admitted = 0;
             self.only_key = streak.only_key;
         }
         self.period.start(wave.deadline_ms, wave.began_ms);

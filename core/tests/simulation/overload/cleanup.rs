@@ -3,6 +3,7 @@
 use super::client::Store;
 use super::directed::{LARGE, SMALL, burst, steady, world};
 use super::world::{Setup, World};
+use std::time::Duration;
 
 #[test]
 fn rollbacks_neither_starve_nor_crowd_out_checks() {
@@ -92,7 +93,7 @@ fn a_release_passes_a_queue_that_is_full_of_tombstones() {
 }
 
 #[test]
-fn a_busy_store_is_resent_only_as_many_releases_as_it_has_answered() {
+fn a_busy_store_is_resent_releases_at_the_pace_of_its_replies() {
     let world = world(Setup { job_ms: Some(0), ..LARGE });
     let leases = Vec::from_iter((0..1_500).map(|key| world.hold(&key.to_string())));
     world.server().is_unreachable = true;
@@ -102,7 +103,7 @@ fn a_busy_store_is_resent_only_as_many_releases_as_it_has_answered() {
     world.server().work_us = 0;
     world.runtime.run_for(3_000);
     let releases = world.server().work_us / 10_000;
-    assert!((512..700).contains(&releases), "{releases}");
+    assert!((512..800).contains(&releases), "{releases}");
 }
 
 #[test]
@@ -113,4 +114,26 @@ fn queued_rollbacks_follow_their_key_to_another_server() {
     world.server().has_failed_over = true;
     world.runtime.run_for(9_000);
     assert!((100..400).all(|key| world.used(&key.to_string()) == 0));
+}
+
+#[test]
+fn an_idle_distant_store_gets_its_queued_rollbacks_soon() {
+    let mut world = world(Setup { capacity: 1_000, distance_ms: 300, ..SMALL });
+    burst(&mut world, 3_000);
+    world.runtime.run_for(14_000);
+    assert!((700..3_000).all(|key| world.used(&key.to_string()) == 0));
+}
+
+#[test]
+fn waiting_jobs_leave_room_for_releases() {
+    for store in [Store::Redis, Store::Postgres { batch: 20 }, Store::Swap] {
+        let mut world = world(Setup { store, job_ms: Some(50), ..SMALL });
+        world.timeout = Duration::from_secs(60);
+        let period = world.traffic(63, 25);
+        let keys = Vec::from_iter(world.calls().iter().map(|call| call.key.clone()));
+        world.traffic(63, 3);
+        assert_eq!(keys.iter().filter(|key| world.used(key) > 0).count(), 0, "{store:?}");
+        world.runtime.run_for(61_000);
+        assert_eq!(world.share(&period), 100, "{store:?}");
+    }
 }

@@ -18,6 +18,8 @@ pub(super) const SMALL: Setup = Setup {
     keys: u64::MAX,
 };
 pub(super) const LARGE: Setup = Setup { capacity: 50_000, ..SMALL };
+const HEALTHY: [(Store, u64); 4] =
+    [(Store::Redis, 1), (Store::Redis, 600), (Store::Through, 600), (Store::Postgres { batch: 64 }, 3)];
 
 pub(super) fn world(setup: Setup) -> World {
     World::new(setup, Random(1))
@@ -41,16 +43,16 @@ pub(super) fn steady(world: &mut World, per_second: u64, seconds: u64) -> usize 
 
 #[test]
 fn a_healthy_store_sheds_no_burst() {
-    for distance_ms in [1, 600] {
-        let mut world = world(Setup { distance_ms, ..LARGE });
+    for (store, distance_ms) in HEALTHY {
+        let mut world = world(Setup { store, distance_ms, ..LARGE });
         assert_eq!([burst(&mut world, 10_000), steady(&mut world, 5, 2), burst(&mut world, 10_000)], [100; 3]);
     }
 }
 
 #[test]
 fn a_slow_login_starts_no_shedding() {
-    for distance_ms in [1, 600] {
-        let mut world = world(Setup { distance_ms, ..LARGE });
+    for (store, distance_ms) in HEALTHY {
+        let mut world = world(Setup { store, distance_ms, ..LARGE });
         world.server().stall_until(1_900 - distance_ms);
         world.traffic(100, 2);
         assert_eq!(burst(&mut world, 2_000), 100);
@@ -163,4 +165,11 @@ fn waiting_calls_keep_waiting_in_their_order() {
         world.traffic(70, 10);
         assert_eq!(*served.lock().unwrap(), Vec::from_iter(0..10), "{store:?}");
     }
+}
+
+#[test]
+fn a_lasting_flood_never_fills_the_queue_again() {
+    let mut world = world(Setup { on_failure: OnFailure::Local, ..SMALL });
+    world.traffic(500, 10);
+    assert!(steady(&mut world, 500, 40) >= 19);
 }

@@ -44,6 +44,8 @@ pub(super) struct World {
     pub(super) setup: Setup,
     pub(super) runtime: Runtime,
     pub(super) processes: Vec<Process>,
+    /// How long a job waits for its place.
+    pub(super) timeout: Duration,
     observer: Process,
     server: Arc<Mutex<Server>>,
     calls: Arc<Mutex<Vec<Decided>>>,
@@ -67,7 +69,7 @@ impl World {
             Process { places: setup.job_ms.map(|_| Places::new(&limiter, 1_000, || 1).unwrap()), limiter }
         };
         let (processes, observer) = ((0..setup.processes).map(|_| open(false)).collect(), open(true));
-        World { setup, runtime, processes, observer, server, calls: Arc::default(), random }
+        World { setup, runtime, processes, timeout: Duration::ZERO, observer, server, calls: Arc::default(), random }
     }
 
     pub(super) fn server(&self) -> MutexGuard<'_, Server> {
@@ -89,7 +91,7 @@ impl World {
                 calls.lock().unwrap().push(Decided { key, began_ms, decision });
             });
         };
-        let acquire = places.acquire(key.as_key(), Some(Duration::ZERO));
+        let acquire = places.acquire(key.as_key(), Some(self.timeout));
         self.runtime.start(async move {
             let acquired = runtime.finish(acquire).await.unwrap();
             let decision = *acquired.as_ref().map_or_else(|denial| denial, Lease::decision);
