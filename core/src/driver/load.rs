@@ -7,12 +7,14 @@
 //!
 //! Both need late replies, so a store that always answers in time sheds nothing, whatever its distance and the burst.
 
+mod baseline;
 mod margin;
 mod overload;
 mod period;
 mod wave;
 
 use crate::sync::Lock;
+use baseline::Baseline;
 use margin::Margin;
 use overload::Overload;
 use wave::Wave;
@@ -65,7 +67,7 @@ struct State {
     last_sent_ms: u64,
     /// The latest replies.
     wave: Wave,
-    min_latency_ms: Option<u64>,
+    baseline: Baseline,
     overload: Overload,
     margin: Margin,
 }
@@ -73,7 +75,7 @@ struct State {
 impl State {
     /// Returns whether the server has been much faster before, so that its distance does not explain its latency.
     fn has_queue(&self) -> bool {
-        self.min_latency_ms.is_some_and(|min_ms| self.wave.latency_ms > min_ms + self.wave.deadline_ms / 8)
+        self.baseline.latency_ms.is_some_and(|usual_ms| self.wave.latency_ms > usual_ms + self.wave.deadline_ms / 8)
     }
 }
 
@@ -126,7 +128,7 @@ impl Load {
         }
         state.wave.add(request, is_late, now_ms);
         state.answered = state.answered.max(request.number);
-        state.min_latency_ms = Some(state.min_latency_ms.unwrap_or(u64::MAX).min(request.age_ms(now_ms)));
+        state.baseline.add(request.age_ms(now_ms));
     }
 
     /// Records that a request has no reply at its deadline.

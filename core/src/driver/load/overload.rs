@@ -20,6 +20,8 @@ pub(super) struct Overload {
     admitted: u64,
     /// Set if only one key has been slow. That may be a locked row, so other keys are not shed.
     only_key: Option<u64>,
+    /// Since when every wave has taken most of its deadline.
+    slow_since_ms: Option<u64>,
     late_streak: Option<LateStreak>,
 }
 
@@ -48,15 +50,23 @@ impl Overload {
 
     /// Replies can be too late for anyone to read them, so a timeout is a sign of a long queue too.
     pub(super) fn timed_out(&mut self, request: &Position, now_ms: u64) {
-        self.period.prolong(request.deadline_ms, now_ms);
+        if self.period.includes(now_ms) {
+            self.period.prolong(request.deadline_ms, now_ms);
+        }
     }
 
     /// Records a wave that has ended.
     pub(super) fn observe(&mut self, wave: &Wave, has_queue: bool) {
-        // While it is needed, shedding keeps the latency near three quarters of the deadline.
-        let is_slow = has_queue && wave.latency_ms >= wave.deadline_ms * 2 / 3;
-        if is_slow && self.period.includes(wave.began_ms) {
-            self.prolong_if_useful(wave);
+        // While it is needed, shedding keeps the latency near three quarters of the deadline. A burst gets there only for
+        // a moment.
+        if wave.latency_ms >= wave.deadline_ms * 2 / 3 {
+            let since_ms = *self.slow_since_ms.get_or_insert(wave.began_ms);
+            self.end_if_useless(wave);
+            if has_queue && wave.began_ms >= since_ms + wave.deadline_ms / 3 {
+                self.prolong(wave);
+            }
+        } else {
+            self.slow_since_ms = None;
         }
         if wave.late_replies > 0 {
             self.count_late_replies(wave);
@@ -65,18 +75,20 @@ impl Overload {
         }
     }
 
-    fn prolong_if_useful(&mut self, wave: &Wave) {
+    fn end_if_useless(&mut self, wave: &Wave) {
         // An overloaded server keeps its throughput with a shorter backlog. One that is only slow loses it.
         let has_lost_throughput = 3 * wave.backlog < self.first_wave.replies_in(wave.latency_ms);
-        if has_lost_throughput && 3 * wave.backlog < self.first_wave.backlog {
+        if self.period.includes(wave.began_ms) && has_lost_throughput && 3 * wave.backlog < self.first_wave.backlog {
             self.period = Period::default();
             if let Some(streak) = &mut self.late_streak {
                 streak.growth_ms = wave.latency_ms;
             }
-            return;
         }
-        // The lost throughput cannot explain so much shedding, and even a second without it would queue many seconds of work.
-        if self.shed > 2 * self.admitted {
+    }
+
+    fn prolong(&mut self, wave: &Wave) {
+        // A slow server cannot explain so much shedding, and even a second without it would queue many seconds of work.
+        if self.period.includes(wave.began_ms) && self.shed > 2 * self.admitted {
             self.period.start(wave.deadline_ms, wave.began_ms);
         } else {
             self.period.prolong(wave.deadline_ms, wave.began_ms);

@@ -22,10 +22,9 @@ impl Period {
         self.latest_end_ms = self.latest_end_ms.max(now_ms + MAX_DEADLINES * deadline_ms);
     }
 
+    /// Until its latest end, this also resumes a period after a lull.
     pub(super) fn prolong(&mut self, deadline_ms: u64, now_ms: u64) {
-        if self.includes(now_ms) {
-            self.ends_ms = self.ends_ms.max(now_ms + CALM_DEADLINES * deadline_ms).min(self.latest_end_ms);
-        }
+        self.ends_ms = self.ends_ms.max(now_ms + CALM_DEADLINES * deadline_ms).min(self.latest_end_ms);
     }
 
     pub(super) fn note_late_reply(&mut self, latency_ms: u64) {

@@ -173,3 +173,26 @@ fn a_lasting_flood_never_fills_the_queue_again() {
     world.traffic(500, 10);
     assert!(steady(&mut world, 500, 40) >= 19);
 }
+
+#[test]
+fn jitter_does_not_prolong_shedding() {
+    for per_second in [20, 100, 500] {
+        let mut world = world(LARGE);
+        world.server().jitter_ms = 300;
+        for (distance_ms, seconds) in [(450, 3), (750, 1), (1_050, 2), (450, 5)] {
+            world.server().distance_ms = distance_ms;
+            world.traffic(per_second, seconds);
+        }
+        assert_eq!(steady(&mut world, per_second, 5), 100, "{per_second}");
+    }
+}
+
+#[test]
+fn bursts_that_fit_the_deadline_do_not_prolong_shedding() {
+    let mut world = world(Setup { on_failure: OnFailure::Local, ..SMALL });
+    let shares = [200, 0, 95, 95, 95, 95].map(|calls| {
+        world.runtime.run_for(500);
+        burst(&mut world, calls)
+    });
+    assert_eq!(shares[4..], [100, 100]);
+}

@@ -1,5 +1,6 @@
 //! A server with a capacity: one FIFO queue for all processes. It executes a request even if its caller has left.
 
+use crate::random::Random;
 use ratelimit_core::Records;
 use ratelimit_core::driver::{BatchedCall, Failure, KeyRows, LeaseAction, Query, Reply, StoredRow};
 use std::collections::HashMap;
@@ -11,6 +12,9 @@ pub(super) struct Server {
     pub(super) operation_us: u64,
     /// The round trip's time on the network.
     pub(super) distance_ms: u64,
+    /// A reply takes up to so much longer, but overtakes none.
+    pub(super) jitter_ms: u64,
+    last_reply_ms: u64,
     /// A key whose requests take longer by so many milliseconds, as when its row is locked.
     pub(super) slow_key: Option<(String, u64)>,
     pub(super) is_unreachable: bool,
@@ -40,7 +44,12 @@ impl Server {
     pub(super) fn queue(&mut self, work_us: u64, now_ms: u64) -> u64 {
         self.work_us += work_us;
         self.free_us = self.free_us.max(now_ms * 1_000) + work_us;
-        self.free_us.div_ceil(1_000) + self.distance_ms
+        let reply_ms = self.free_us.div_ceil(1_000) + self.distance_ms;
+        if self.jitter_ms == 0 {
+            return reply_ms;
+        }
+        self.last_reply_ms = self.last_reply_ms.max(reply_ms + Random(self.free_us).below(self.jitter_ms));
+        self.last_reply_ms
     }
 
     pub(super) fn stall_until(&mut self, ends_ms: u64) {
