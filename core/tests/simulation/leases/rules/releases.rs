@@ -85,6 +85,7 @@ fn may_be_postponed(trace: &Trace, resumed_ms: u64) -> bool {
 
 /// Records which IDs a lease or a call still needs.
 fn mark_needed(process: &mut Process, store: &Store, given_up_ms: Option<u64>, now_ms: u64) {
+    let lease_ms = process.places.lease_ms();
     let Process { ids, holders, callers, network, trouble, .. } = process;
     let mut degraded = 0;
     for (lease, _) in holders {
@@ -103,7 +104,11 @@ fn mark_needed(process: &mut Process, store: &Store, given_up_ms: Option<u64>, n
     // A degraded lease does not show its ID, so only their number can be compared.
     let is_unreleased =
         |trace: &Trace| trace.origin == Origin::Fallback && !trace.is_released && Some(trace.put_ms) > given_up_ms;
-    let unreleased = store.held().filter(|grant| ids.of_grant(grant).is_some_and(|it| is_unreleased(it))).count();
+    // A postdated grant can outlast the release of its lease.
+    let is_current = |trace: &Trace| is_unreleased(trace) && now_ms <= trace.put_ms + lease_ms;
+    let counts = |is_postdated, trace: &Trace| if is_postdated { is_current(trace) } else { is_unreleased(trace) };
+    let unreleased =
+        store.held().filter(|grant| ids.of_grant(grant).is_some_and(|it| counts(grant.is_postdated, it))).count();
     // Those that were renewed after the fault have their own count, because the release of any other may be postponed.
     let is_renewed = |trace: &Trace| is_unreleased(trace) && !may_be_postponed(trace, breaker_closed_ms(trouble));
     let renewed = store.held().filter(|grant| ids.of_grant(grant).is_some_and(|it| is_renewed(it))).count();
