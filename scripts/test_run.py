@@ -107,6 +107,6 @@ class Runner(unittest.TestCase):
     def test_make_lists_every_test_and_every_tool_is_known(self) -> None:
         listed = re.findall(r"^(test-[a-z-]+): ##", (tools.ROOT / "Makefile").read_text(), re.MULTILINE)
         groups = ["test-all", "test-rest", "test-burst", "test-platforms"]
-        self.assertEqual(set(listed), {*steps.TEST, *steps.REST, *steps.PLATFORMS, *groups})
+        self.assertEqual(set(listed), {*steps.TEST, *steps.REST, *steps.PLATFORMS, *groups, "test-recovery"})
         for step in steps.STEPS.values():
             self.assertLessEqual(set(f"{step.needs} {step.wants}".split()), set(tools.TOOLS))
