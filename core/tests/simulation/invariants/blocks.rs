@@ -158,8 +158,15 @@ fn check_delivery(history: &History<'_>, slot: Slot, block: &Block<'_>, violatio
     let due_ms =
         scenario.healed_ms + if scenario.store == StoreKind::Connections { RECOVERY_MS - 1 } else { 2 * RECOVERY_MS };
     if block.earliest_end_ms > due_ms && reset_at(history, slot, block) == NEVER && scenario.store_cap == MANY_KEYS {
+        // A lost task can end its resend so late that the longest backoff covers the run's last calls.
+        let delays_resend = |it: &Request| {
+            (it.process, it.limit) == (slot.process, slot.limit)
+                && it.block_ms().is_some()
+                && history.has_lost_task(&history.calls[it.call])
+                && it.dropped.ms + 16_000 > scenario.healed_ms + RECOVERY_MS
+        };
         violations.require(
-            stored_at(history, slot, block).ms <= due_ms,
+            stored_at(history, slot, block).ms <= due_ms || history.requests.iter().any(delays_resend),
             block.call,
             "4 an unconfirmed block is resent",
         );
