@@ -26,6 +26,7 @@ pub mod http;
 mod key;
 pub mod leases;
 mod postgres;
+pub mod process;
 pub mod quotas;
 pub mod redis;
 mod report;

@@ -106,8 +106,7 @@ impl Server {
 
     /// Sends the process a signal, such as STOP or CONT.
     pub fn signal(&self, name: &str) {
-        let sent = Command::new("kill").args([&format!("-{name}"), &self.process.id().to_string()]).status();
-        assert!(sent.is_ok_and(|status| status.success()), "the signal {name} cannot be sent");
+        crate::process::signal(&self.process, name);
     }
 
     /// Returns the server's URL, without a login.

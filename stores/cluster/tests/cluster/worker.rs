@@ -76,13 +76,7 @@ impl Process {
 
     /// Sends a signal, such as STOP.
     pub(crate) fn signal(&self, name: &str) {
-        let status = Command::new("kill").args(["-s", name, &self.child.id().to_string()]).status();
-        assert!(status.unwrap().success());
-        // Its threads go on until one of them has handled the signal.
-        let state = || std::fs::read_to_string(format!("/proc/{}/stat", self.child.id()));
-        while name == "STOP" && state().is_ok_and(|state| !state.contains(") T ")) {
-            std::thread::sleep(Duration::from_millis(1));
-        }
+        ratelimit_testkit::process::signal(&self.child, name);
     }
 
     /// Ends the process without a chance to leave.

@@ -159,21 +159,8 @@ impl Store {
         match self.server.as_ref().unwrap() {
             Running::Redis(server) => server.signal(&signal[1..]),
             Running::Postgres(server) => drop(server.run(signal)),
-            Running::Leader(Process(leader)) => {
-                assert!(Command::new("kill").args([signal, &leader.id().to_string()]).status().unwrap().success());
-                if signal == "-STOP" {
-                    wait_until_stopped(leader.id());
-                }
-            }
+            Running::Leader(Process(leader)) => ratelimit_testkit::process::signal(leader, &signal[1..]),
         }
-    }
-}
-
-/// A process's threads go on until one of them has handled the signal.
-fn wait_until_stopped(process_id: u32) {
-    let state = || std::fs::read_to_string(format!("/proc/{process_id}/stat"));
-    while state().is_ok_and(|state| !state.contains(") T ")) {
-        std::thread::sleep(Duration::from_millis(1));
     }
 }
 
