@@ -66,7 +66,7 @@ impl Attempt {
         let result = request.poll(waker)?;
         let mut receipt = *receipt;
         let (places, key) = (&self.places, self.key.as_key());
-        if result.is_err() && request.may_have_run {
+        if result.is_err() && request.may_have_run() {
             places.release_later(key, receipt, request);
         }
         self.put = None;
@@ -103,7 +103,7 @@ impl Drop for Attempt {
         if self.places.is_inherited() {
             mem::forget((put, Arc::clone(&self.places)));
         } else if let Some((request, receipt)) = put
-            && request.may_have_run
+            && request.may_have_run()
         {
             // The put goes first, in case its client only sends it in the background.
             drop(request);

@@ -240,7 +240,7 @@ impl Renewal {
         } else {
             places.ledger.outage.end();
         }
-        let has_ended = result.is_ok() || !self.put.may_have_run;
+        let has_ended = result.is_ok() || !self.put.may_have_run();
         let grant = result.ok().map(Reply::decision).filter(Decision::is_allowed);
         // The store has counted the lease from some time after the sending.
         let from_ms = if grant.is_some() { self.sent_ms } else { places.now_ms() };

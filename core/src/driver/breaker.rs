@@ -65,6 +65,11 @@ impl Breaker {
         self.cause(deadline_ms, now_ms).is_some()
     }
 
+    /// Returns whether the server is overloaded, so that checks of this key may be shed.
+    pub(super) fn is_shedding(&self, now_ms: u64) -> bool {
+        self.health.load.is_shedding(self.key_hash, self.deadline_ms, now_ms)
+    }
+
     /// Returns the failure if the breaker is open, unless this request may serve as its probe.
     pub(super) fn reject(&self, mode: Mode, deadline_ms: u64, now_ms: u64) -> Option<Failure> {
         // `clear` goes to every server of the store, so one open breaker does not reject it.

@@ -33,8 +33,6 @@ pub(crate) struct StoreRequest {
     started: Started,
     /// False if it was not passed to the store, as when the circuit breaker is open.
     pub(crate) was_sent: bool,
-    /// False if the store has certainly not executed it, and never will.
-    pub(crate) may_have_run: bool,
 }
 
 impl StoreRequest {
@@ -42,16 +40,21 @@ impl StoreRequest {
     pub(crate) fn poll<T>(&mut self, waker: &Waker) -> Result<Result<Reply, Failure>, Step<T>> {
         let Outcome { reply, failure } = match &mut self.started {
             Started::Done(outcome) => outcome.clone(),
-            Started::Sent(request) => {
-                let outcome = request.poll(waker).or_else(Step::answer)?;
-                self.may_have_run = request.may_have_run;
-                outcome
-            }
+            Started::Sent(request) => request.poll(waker).or_else(Step::answer)?,
         };
         Ok(failure.map_or(Ok(reply), Err))
     }
 
-    /// For a put or a release that has timed out. Its late result is read once this value is dropped.
+    /// Returns false if the store has certainly not executed it, and never will.
+    pub(crate) fn may_have_run(&self) -> bool {
+        match &self.started {
+            Started::Done(_) => self.was_sent,
+            Started::Sent(request) => request.may_have_run,
+        }
+    }
+
+    /// Sets the callback for the late result of a put or release that has timed out. A background task reads that result
+    /// once this value is dropped.
     pub(crate) fn notify_when_freed(&mut self, on_freed: OnFreed) {
         if let Started::Sent(request) = &mut self.started {
             request.notify_when_freed(on_freed);
@@ -97,21 +100,16 @@ impl Supervisor {
     fn store_request(self: &Arc<Self>, query: Query<KeyRef<'_>>, mode: Mode) -> StoreRequest {
         if !self.is_remote() {
             let started = Started::Done(self.request_directly(query, None, mode));
-            return StoreRequest { started, was_sent: true, may_have_run: true };
+            return StoreRequest { started, was_sent: true };
         }
         let started = self.start_request(query, None, mode);
         let was_sent = matches!(started, Started::Sent(_));
-        StoreRequest { started, was_sent, may_have_run: was_sent }
+        StoreRequest { started, was_sent }
     }
 
     /// Returns whether checks of a key may be shed.
     pub(crate) fn is_shedding(&self, key: KeyRef<'_>) -> bool {
-        let key_hash = self.key_hash(key);
-        Breaker::new(self, Some(key), key_hash).health.load.is_shedding(
-            key_hash,
-            self.settings.deadline_ms,
-            self.steady_ms(),
-        )
+        self.breaker(key).is_shedding(self.steady_ms())
     }
 
     /// Returns how many tombstones the server of a key may be sent at once. Rollbacks make tombstones unnecessary, so they
@@ -124,8 +122,9 @@ impl Supervisor {
         health.load.cleanup_share(2 * last_round, self.settings.deadline_ms, self.steady_ms())
     }
 
-    fn key_hash(&self, key: KeyRef<'_>) -> Option<u64> {
-        Ticket::new(self, Query::Apply(Operation::Remaining(key)), 0, false, Mode::Immediate).key_hash()
+    fn breaker(&self, key: KeyRef<'_>) -> Breaker {
+        let ticket = Ticket::new(self, Query::Apply(Operation::Remaining(key)), 0, false, Mode::Immediate);
+        Breaker::new(self, Some(key), ticket.key_hash())
     }
 
     /// Returns the denial of a view whose limit is 0.
@@ -149,7 +148,7 @@ impl Supervisor {
     }
 
     fn report(&self, key: KeyRef<'_>, topic: Topic, failure: &Failure, effect: &str) {
-        let breaker = Breaker::new(self, Some(key), self.key_hash(key));
+        let breaker = self.breaker(key);
         self.queue_warning(topic, effect, failure, &breaker.health, topic != Topic::Refund);
         self.emit_warnings();
     }

@@ -200,7 +200,7 @@ impl InFlight {
             held_ticket: mem::take(&mut self.is_expected).then_some(self.ticket.number),
         };
         let health = &self.breaker.health;
-        if health.load.is_shedding(self.ticket.key_hash(), supervisor.settings.deadline_ms, now_ms) {
+        if self.breaker.is_shedding(now_ms) {
             health.rollbacks.add(rollback, &health.load);
         } else {
             rollback.send();

@@ -45,7 +45,7 @@ impl From<Reply> for Outcome {
     }
 }
 
-/// A request before its first poll.
+/// A request that either had its outcome at once, or was passed to the store.
 pub(super) enum Started {
     Done(Outcome),
     Sent(Box<Request>),

@@ -1,4 +1,6 @@
-//! A server's latency without a queue, including its jitter: the lowest one that a run of replies has stayed within.
+//! A server's latency without a queue, including its jitter.
+//!
+//! It takes the maximum latency of each run of replies, and keeps the lowest of those.
 
 const RUN_REPLIES: u32 = 32;
 

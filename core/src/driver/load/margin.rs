@@ -5,7 +5,7 @@
 use super::Position;
 use super::period::Period;
 
-/// The margin shrinks by a millisecond in so many, so it follows the slowest recent requests, and forgets a stall.
+/// The margin shrinks by 1 ms per this interval, so it tracks the slowest recent requests and recovers from a stall.
 const DECAY_MS: u64 = 8;
 
 #[derive(Default)]
