@@ -19,7 +19,7 @@ Entry: TypeAlias = tuple[_Terms, Decision | None]
 
 State: TypeAlias = Literal["held", "refunded", "closed"]
 """A charge is `held` at first. If `refund_if` has `refunded` it, the handler can still settle it. It is `closed` for
-good by the handler's first `settle`, `refund` or `reset`, by its own denial, and by a rollback.
+good by the handler's first `settle`, `refund` or `reset`, by its own denial, and by a later limit's denial.
 """
 
 Correction: TypeAlias = tuple[AnyLimiter, Key, Decision | None, Outcome]
@@ -43,7 +43,10 @@ class Charge:
     """The place in a concurrency limit, which is never refunded or settled."""
 
     async def roll_back(self, decision: Decision, can_wait: bool) -> Decision:
+        """Returns the decision that the headers show afterwards."""
         if self.lease is None:
+            if not self.rule.rolls_back:
+                return decision
             return await roll_back(self.limiter, self.key, decision, can_wait)
         if can_wait:
             await self.lease.arelease()

@@ -69,6 +69,12 @@ class RateLimit(Attachable):
 
             The refund starts before the response is sent, under WSGI in the request's thread. If the function raises,
             nothing is refunded and a warning is logged.
+        roll_back (bool): Whether this limit's permit is returned when a later limit denies the request. Defaults to
+            True.
+
+            Set it to False on a limit before authentication if a wrong credential can reach a later limit, whose denial
+            would otherwise make the guess free. Denied retries then count for everyone with the same key, such as a
+            whole address, and `refund_if` does not see them. A concurrency limit always releases its place.
         skip (Callable | list): A function of the request that returns True to bypass the limit, or a list of them, of
             which one is enough.
         methods (list): The HTTP methods that are limited, such as `["POST"]`. GET includes HEAD. Defaults to all.

@@ -42,6 +42,8 @@ class Options(TypedDict, total=False):
     """One name per policy for the response headers, instead of `name`."""
     refund_if: RefundIf | None
     """Which responses are refunded: a function of the status, or statuses such as `range(200, 400)`."""
+    roll_back: bool
+    """Whether this limit's permit is returned when a later limit denies the request. Defaults to True."""
     skip: Skip | Sequence[Skip] | None
     """A function of the request that returns True to bypass the limit, or a list of them, of which one is enough."""
     methods: Collection[str] | None
@@ -128,6 +130,7 @@ def check_types(options: Mapping[str, Any]) -> None:
         "on_denied": (is_function_or_none, "a function of the request and the decision"),
         "on_missing_key": (lambda word: isinstance(word, str), "'allow' or 'deny'"),
         "fields": (lambda word: isinstance(word, str), "'standard', 'legacy' or 'off'"),
+        "roll_back": switch,
         "enabled": switch,
         "per_route": switch,
         "override_defaults": switch,

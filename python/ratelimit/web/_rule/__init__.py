@@ -53,6 +53,7 @@ class Rule:
         self._skips = [Callback("skip", function) for function in functions_of(options.get("skip"))]
         self._on_denied = optional("on_denied", options.get("on_denied"))
         self.refund_if = optional("refund_if", refunds_of(options.get("refund_if")))
+        self.rolls_back = options.get("roll_back", True)
         self._denies_missing_key = _denies_missing_key(options.get("on_missing_key", "allow"))
         self._missing_key_warning = None if "on_missing_key" in options else self.key.missing_warning()
         self._counts_preflight = options.get("count_preflight", False)
