@@ -17,6 +17,8 @@ export interface Charged {
   /** For messages, and for settling by name. */
   readonly name: string;
   readonly isDryRun: boolean;
+  /** Whether a later limit's denial returns the permits. */
+  readonly rollsBack: boolean;
   /** How long the response may wait for a refund. It is 0 without a lockout. */
   readonly holdMs: number;
   readonly refundIf: RefundIf<never, never> | undefined;
@@ -39,7 +41,7 @@ export interface Charge {
   readonly taken: Taken | null;
   /**
    * A checked request is `held`, and one that costs 0 is `free`. If `refundIf` has `refunded` it, the handler can still
-   * settle it. It is `closed` for good by the handler's first `settle` or `refund`, by `reset` and by a rollback, and
+   * settle it. It is `closed` for good by the handler's first `settle` or `refund`, by `reset` and by a later denial, and
    * at once if it is not checked. A `denied` one becomes `held` only if a soft limit lets the request through.
    */
   state: "held" | "free" | "refunded" | "denied" | "closed";
@@ -122,8 +124,8 @@ export class Charges {
   }
 
   /**
-   * Closes the charges of a denied request, and adds their permits to what the headers will show. Either `rollBack` or
-   * `reopen` must follow.
+   * Closes the charges of a denied request, and adds the permits that will return to what the headers show. Either
+   * `rollBack` or `reopen` must follow.
    */
   deny(): void {
     // The work is paid for, and `refundIf` must not see the denial.
@@ -131,7 +133,7 @@ export class Charges {
     for (const charge of this.all) {
       const { limit, taken, decision } = charge;
       if (taken === null) continue;
-      const isRestored = holdsPermits(charge) && !countsOnly(limit.limiter) && taken.decision.decidedBy !== "nobody";
+      const isRestored = limit.rollsBack && holdsPermits(charge) && !countsOnly(limit.limiter) && taken.decision.decidedBy !== "nobody";
       if (holdsPermits(charge)) {
         charge.state = "closed";
         (this.#denied ??= []).push(charge);
@@ -143,7 +145,7 @@ export class Charges {
     }
   }
 
-  /** Whether `rollBack` has permits to return. */
+  /** Whether `rollBack` or `reopen` has yet to follow `deny`. */
   get owesRollback(): boolean {
     return Boolean(this.#denied?.length);
   }
@@ -152,7 +154,7 @@ export class Charges {
   rollBack(): void {
     for (const { limit, taken } of this.#denied?.splice(0) ?? []) {
       const { key, decision } = taken as Taken;
-      this.#attempt(limit, () => undo(limit.limiter, key, decision));
+      if (limit.rollsBack) this.#attempt(limit, () => undo(limit.limiter, key, decision));
     }
   }
 

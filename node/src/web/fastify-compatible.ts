@@ -24,7 +24,16 @@ const OF_REGISTER = ["prefix", "logLevel", "logSerializers"];
 const OF_THE_WINDOW = ["max", "timeWindow"];
 const OF_THE_KEY = ["key", "keyGenerator", "ipv6Subnet"];
 const OF_THE_LIMITER = ["lockoutMs", "maxIdentities", "clock"];
-const OF_EVERY_LIMIT = ["hook", "skip", "onDenied", "onMissingKey", "countPreflight", "fields", "saturatedStatus"];
+const OF_EVERY_LIMIT = [
+  "hook",
+  "skip",
+  "onDenied",
+  "onMissingKey",
+  "countPreflight",
+  "rollBack",
+  "fields",
+  "saturatedStatus",
+];
 
 /** Limits the routes of a scope. Returns the limit for those without their own, unless `global` is false. */
 export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn): Attached | undefined {

@@ -36,6 +36,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
   readonly terms: number;
   readonly name: string;
   readonly isDryRun: boolean;
+  readonly rollsBack: boolean;
   readonly holdMs: number;
   readonly refundIf: RefundIf<R, C> | undefined;
   readonly #platform: Platform<R, C>;
@@ -62,6 +63,7 @@ export class FixedLimit<R, C, O extends Options<R, C>> {
     this.isDryRun = options.dryRun === true;
     this.keyOf = keyReader(options, platform, warn);
     this.gate = limiter.leaseGate?.(options);
+    this.rollsBack = options.rollBack !== false || this.gate !== undefined;
     this.limiter = (this.gate ?? limiter) as RequestLimiter;
     this.terms = termsOf(this, this.#policies, { names: namesOf(limiter, options), fields, saturatedStatus }, this.gate?.makeTerms);
     this.#onlyCounts = onlyCounts(limiter, options, warn);

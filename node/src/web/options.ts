@@ -185,6 +185,14 @@ export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
    */
   readonly refundIf?: RefundIf<R, C> | undefined;
   /**
+   * Whether this limit returns its permit when a later limit denies the request. Defaults to `true`.
+   *
+   * Set it to `false` if a wrong credential can reach a later limit, as with optional authentication. Otherwise guesses
+   * are free once that limit is used up. Denied retries then count for this limit's key, such as a whole IP address,
+   * and `refundIf` is not called for them. A concurrency limit releases its place either way.
+   */
+  readonly rollBack?: boolean | undefined;
+  /**
    * Counts requests and reports would-be denials as warnings, at most one a second, but denies nothing and sends no
    * headers. If one of the limit's functions throws, the request passes, with a warning. Defaults to `false`.
    */
@@ -235,7 +243,7 @@ export interface Options<R, C> extends LimitOptions<R, C> {
 const OF_A_STORE = ["deadlineMs", "onStoreError", "refusalMemoryMs"] as const;
 export const NAMES = [
   "key", "cost", "methods", "skip", "refundIf", "dryRun", "onDenied", "onMissingKey", "countPreflight", "name", "names",
-  "fields", "saturatedStatus", "lockoutMs", "maxIdentities", "clock", "enabled", "store", ...OF_A_STORE,
+  "rollBack", "fields", "saturatedStatus", "lockoutMs", "maxIdentities", "clock", "enabled", "store", ...OF_A_STORE,
 ];
 
 /** Throws if an option is invalid. A plan may inherit its store from the middleware. */
@@ -244,7 +252,7 @@ export function checkLimitOptions<R, C>(
 ): void {
   checkOptions(options, ...NAMES, ...(platform.route ? ["perRoute"] : []));
   const { cost = 1, refundIf, onMissingKey = "allow", name, names, store } = options;
-  checkTypes(options, "boolean", "dryRun", "countPreflight", "enabled", "perRoute");
+  checkTypes(options, "boolean", "rollBack", "dryRun", "countPreflight", "enabled", "perRoute");
   if (Array.isArray(options.skip)) wrongType("skip", options.skip, `a function. Write ${ALLOWLIST}`);
   checkTypes(options, "function", "skip", "onDenied");
   if (options.methods !== undefined) checkMethods(options.methods, warn);

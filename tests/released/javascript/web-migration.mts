@@ -18,3 +18,5 @@ assert.equal((await app.inject("/own")).statusCode, 200);
 [SkipRateLimit(false), SkipRateLimit({ default: false })] satisfies (ClassDecorator & MethodDecorator)[];
 [SkipRateLimit(true), SkipRateLimit({ default: true })] satisfies (ClassDecorator & MethodDecorator)[];
 ({ max: async (request) => request.url.length, global: true }) satisfies PluginOptions;
+({ max: 5, rollBack: false }) satisfies PluginOptions;
+assert.equal(typeof createRequire(import.meta.url)("ratelimit-rs/express")({ max: 5, rollBack: false }), "function");
