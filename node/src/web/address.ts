@@ -16,6 +16,9 @@ const UNKNOWN = "a request does not have its client's address, and all such requ
   "byHeader(…) or a function. Behind a proxy on a local socket, write key: byIp({ trustedProxies: 1 }), and have the " +
   "proxy set X-Forwarded-For";
 
+/** The headers that some proxies set in place of `X-Forwarded-For`. */
+const OTHER_HEADERS = ["x-real-ip", "forwarded"];
+
 /** Resolves client IP addresses to keys. */
 export class Addresses {
   readonly #client: number;
@@ -41,12 +44,23 @@ export class Addresses {
       isTrustChecked = true;
       const peer = address(request, context) ?? "";
       const lines = platform.lines(request, this.#field);
+      if (lines.length === 0) this.#warnOfOtherHeader(platform, request, peer, warn);
       const found = lines.length === 0 ? undefined : client(this.#client, peer, lines);
       if (found?.untrustedField) warn("untrusted_forwarding_field", UNTRUSTED);
       const key = found?.key ?? this.keyOf(peer);
       if (key === "unknown") warn("unknown_peer", UNKNOWN);
       return key;
     };
+  }
+
+  #warnOfOtherHeader<R, C>(platform: Platform<R, C>, request: R, peer: string, warn: Warn): void {
+    for (const name of OTHER_HEADERS) {
+      const lines = platform.lines(request, name);
+      // If the header names the peer, the server has applied it already.
+      if (lines.length === 0 || (peer !== "" && lines.join().includes(peer))) continue;
+      const instead = `Set forwardingField to ${name}, beside trustedProxies, only if your proxy overwrites that header`;
+      warn("missing_forwarding_field", `a request has ${name} but no ${this.#field}, so the key is the peer's address. ${instead}`);
+    }
   }
 
   /** Throws, because the resulting string would be the same key for all clients. */
