@@ -8,6 +8,7 @@ import {
   translateResponse, unlimitedInfo,
 } from "./compatible-response.js";
 import type { CompatibleOptions } from "./compatible.js";
+import { endStarted } from "./node.js";
 import { type LimitOptions, checkTypes } from "./options.js";
 import { andThen } from "./platform.js";
 import { type Warn, ignored } from "./warnings.js";
@@ -76,6 +77,7 @@ function onDeniedOf(options: ExpressOptions): ExpressOptions["onDenied"] {
     const used = optionsUsed(options, decision, response.statusCode);
     response.statusCode = used.statusCode;
     if (handler !== undefined) return handler(request, response, next, used);
+    if (response.headersSent) return endStarted(response);
     const { message } = used;
     const body: unknown = typeof message === "function" ? message(request, response) : message;
     return andThen(body, (body) => response.headersSent || response.send(body));

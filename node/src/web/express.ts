@@ -7,16 +7,15 @@ import type { KeyLike } from "../engine/key.js";
 import type { SharedLimiter } from "../stores/shared.js";
 import { countsOnly } from "../internal.js";
 import { Addresses } from "./address.js";
+import { admit, hasStarted } from "./admit.js";
 import { attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleLimit, bySubnet, withDefaults } from "./compatible.js";
 import { type ExpressOptions, decided, translate, unlimited } from "./express-options.js";
-import { holdForRefunds } from "./hold-response.js";
 import { byIp } from "./key.js";
-import { dropIfDisconnected, releaseLater } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { APP_USE, checkArguments, wrongFramework } from "./mistakes.js";
-import { afterEnd, checkTrust, errorOf, node, refundLater, sendDenial, sendOneRetryAfter, setHeaders, unlessResponded } from "./node.js";
+import { afterEnd, checkTrust, errorOf, node, sendDenial, sendOneRetryAfter, setHeaders, unlessResponded } from "./node.js";
 import type { Limit } from "./options.js";
 import { type Platform, isPromise, andThen } from "./platform.js";
 import type { Settlement } from "./settle.js";
@@ -96,26 +95,11 @@ export function rateLimit(
   const first = withDefaults(given.length === 0 ? {} : given[0]);
   const limit = attach<Request, Response, ExpressOptions>(express, [first, given[1]]);
 
-  function proceed(denial: Denial<ExpressOptions> | null, request: Request, response: Response, next: NextFunction): unknown {
-    const charges = chargesOf(request);
-    releaseLater(charges, response);
-    // Something else, such as a timeout, responded while the limit was being checked.
-    if (response.headersSent) {
-      charges.rollBack();
-      return refundLater(charges, response);
-    }
-    setHeaders(charges, response);
-    holdForRefunds(charges, response);
-    if (denial !== null) return deny(denial, request, response, next);
-    if (dropIfDisconnected(charges, response)) return;
-    refundLater(charges, response);
-    return next();
-  }
-
   function deny(denial: Denial<ExpressOptions>, request: Request, response: Response, next: NextFunction): unknown {
     const { refusal, decision, onDenied, waive } = denial;
     if (decision === null || onDenied === undefined) return sendDenial(response, refusal);
     const [charges, before] = [chargesOf(request), response.statusCode];
+    const wasStarted = response.headersSent;
     // `onDenied` may call `next` after it has returned, so only the response shows that it has not.
     if (charges.owesRollback) afterEnd(response, () => charges.rollBack());
     let isPassedOn = false;
@@ -125,6 +109,7 @@ export function rateLimit(
       isPassedOn = true;
       if (error && error !== "route" && error !== "router") return next(error);
       waive();
+      if (wasStarted) response.statusCode = before;
       if (!response.headersSent) {
         const wait = response.getHeader("retry-after");
         setHeaders(charges, response);
@@ -148,7 +133,13 @@ export function rateLimit(
   function rateLimit(request: Request, response: Response, next: NextFunction): Promise<void> | undefined {
     // Koa and Hono pass `next` as the second argument.
     if (typeof response === "function") wrongFramework("Express");
-    const done = andThen(limit.evaluate(request, response), (denial) => proceed(denial, request, response, next));
+    const wasStarted = hasStarted(response);
+    const done = andThen(limit.evaluate(request, response), (denial) => {
+      // `onDenied` may let the request through, or write to a stream that is already open.
+      const deniesAfterHeaders = denial?.onDenied !== undefined;
+      if (!admit(chargesOf(request), denial !== null, { response, wasStarted, deniesAfterHeaders })) return;
+      return denial === null ? next() : deny(denial, request, response, next);
+    });
     const decision = isPromise(done) ? Promise.resolve(done).then(() => {}, (error) => next(errorOf(error))) : RESOLVED;
     return mayTakePromiseForNext(request) ? undefined : decision;
   }

@@ -3,15 +3,15 @@
 import { finished } from "node:stream";
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
 import { wrongType } from "../internal.js";
+import { admit, hasStarted } from "./admit.js";
 import { type AttachedLimit, attach } from "./attach.js";
-import { chargesOf } from "./charges.js";
+import { type Charges, chargesOf } from "./charges.js";
 import { isWindowed, withLimit, withOptions } from "./fastify-options.js";
 import { type FastifyOptions, HOOKS, type HookName, type RouteDefaults } from "./fastify-types.js";
-import { holdForRefunds } from "./hold-response.js";
-import { dropIfDisconnected, releaseLater, watchOf } from "./leases.js";
+import { watchOf } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { namedLimitsOf } from "./named.js";
-import { checkTrust, errorOf, node, refundLater, routeName, unlessResponded } from "./node.js";
+import { checkTrust, errorOf, node, routeName, unlessResponded } from "./node.js";
 import { inherited } from "./options.js";
 import { andThen, isPromise, type Platform } from "./platform.js";
 import { notePassed } from "./settle-by-name.js";
@@ -75,21 +75,20 @@ export function hookOf(given: unknown, scope: FastifyInstance, defaults: RouteDe
       return;
     }
     notePassed(request, limit);
+    const wasStarted = hasStarted(reply.raw, reply);
     const evaluated = andThen(limit.evaluate(request, reply), (denial) => {
-      releaseLater(charges, reply.raw, reply);
-      // Something else, such as a timeout, responded while the limit was being checked.
-      if (reply.sent) return refundLater(charges, reply.raw);
-      for (const name of charges.stale) reply.removeHeader(name);
-      for (const [name, value] of charges.fields) reply.header(name, value);
-      holdForRefunds(charges, reply.raw);
-      if (denial !== null) return deny(request, reply, denial, limit.warn);
-      if (dropIfDisconnected(charges, reply.raw)) return;
-      refundLater(charges, reply.raw);
-      return done();
+      const target = { response: reply.raw, reply, wasStarted, setHeaders: () => setHeaders(charges, reply) };
+      if (!admit(charges, denial !== null, target)) return;
+      return denial === null ? done() : deny(request, reply, denial, limit.warn);
     });
     if (isPromise(evaluated)) evaluated.then(undefined, (error) => done(errorOf(error)));
   }
   return { name, run: rateLimit, limit };
+}
+
+function setHeaders({ fields, stale }: Charges, reply: FastifyReply): void {
+  for (const name of stale) reply.removeHeader(name);
+  for (const [name, value] of fields) reply.header(name, value);
 }
 
 function deny(request: FastifyRequest, reply: FastifyReply, denial: Denial<FastifyOptions>, warn: Warn): unknown {

@@ -1,13 +1,13 @@
 import type { Context, Middleware } from "koa";
 import type { Decision } from "../engine/decision.js";
 import type { Header } from "../http.js";
+import { admit, hasStarted } from "./admit.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { holdForRefunds } from "./hold-response.js";
-import { CLIENT_CLOSED, dropIfDisconnected, releaseLater, watchOf } from "./leases.js";
+import { CLIENT_CLOSED, watchOf } from "./leases.js";
 import type { Denial } from "./limit.js";
 import { APP_USE, checkArguments, wrongFramework } from "./mistakes.js";
-import { node, refundLater, sendOneRetryAfter, setHeaders } from "./node.js";
+import { node, sendOneRetryAfter } from "./node.js";
 import type { LimitOptions } from "./options.js";
 import type { Platform } from "./platform.js";
 import type { Settlement } from "./settle.js";
@@ -58,18 +58,15 @@ export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): 
   const limit = attach<Context, undefined, KoaOptions>(koa, given);
   return limit.mark<Middleware>(async function rateLimit(context, next) {
     if (typeof next !== "function") wrongFramework("Koa");
+    const wasStarted = hasStarted(context.res);
     const denial = await limit.evaluate(context, undefined);
     const charges = chargesOf(context.req);
-    releaseLater(charges, context.res);
-    setHeaders(charges, context.res);
-    holdForRefunds(charges, context.res);
+    if (!admit(charges, denial !== null, { response: context.res, wasStarted })) {
+      if (!context.headerSent) context.status = CLIENT_CLOSED;
+      return;
+    }
     try {
       if (denial !== null) return await deny(context, denial, limit.warn);
-      if (dropIfDisconnected(charges, context.res)) {
-        context.status = CLIENT_CLOSED;
-        return;
-      }
-      refundLater(charges, context.res);
       return await (watchOf(context.res)?.during(next(), () => context.respond !== false) ?? next());
     } catch (error) {
       if (error instanceof Error) keepHeaders(error, charges.fields, context);

@@ -77,6 +77,13 @@ export function sendDenial(response: ServerResponse, { status, contentType, body
   response.end(body);
 }
 
+/** Ends the response to a denied request whose headers have already been sent. */
+export function endStarted(response: ServerResponse): void {
+  response.end();
+  // The client would wait for the rest of an announced `Content-Length`. A mock socket may lack the method.
+  if (response.chunkedEncoding === false) response.socket?.end?.();
+}
+
 /** Applies `refundIf` once the status of the response is known. */
 export function refundLater(charges: Charges, response: ServerResponse): void {
   if (!charges.hasRefunds) return;
