@@ -1,15 +1,15 @@
 // Checks one limit for a request of Nest.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { finished } from "node:stream";
 import { type ExecutionContext, HttpException } from "@nestjs/common";
 import type { Decision } from "../engine/decision.js";
 import type { Refusal } from "../http.js";
-import type { AttachedLimit } from "./attach.js";
+import { admit, hasStarted, type Reply } from "./admit.js";
+import type { AttachedLimit, Check } from "./attach.js";
 import { chargesOf } from "./charges.js";
-import { holdForRefunds } from "./hold-response.js";
-import { CLIENT_CLOSED, dropIfDisconnected, releaseLater } from "./leases.js";
-import type { Denial } from "./limit.js";
-import { checkTrust, node, refundLater, routeName, sendOneRetryAfter, setHeaders } from "./node.js";
+import { CLIENT_CLOSED } from "./leases.js";
+import { checkTrust, node, routeName, sendOneRetryAfter } from "./node.js";
 import { checkTypes, type LimitOptions } from "./options.js";
 import type { MaybePromise, Platform } from "./platform.js";
 import { notePassed } from "./settle-by-name.js";
@@ -41,9 +41,10 @@ export interface NestOptions<R, C> extends LimitOptions<R, C> {
    *
    * Do not use it against password guessing, because the limit does not see the requests that a guard rejects.
    *
-   * If the limit replaces one that runs before the guards, such as the module's limit by address, rejected requests
-   * count under that one's policy and key, in a separate counter for the route. Once a key has used that counter up,
-   * this process denies the key on the route, before the guards run, until the counter has permits again.
+   * If the limit replaces one that runs before the guards, such as the module's limit by address, requests that end
+   * early with a status from 300 to 499, except 304, count under that one's policy and key, in a separate counter for
+   * the route. Once a key has used that counter up, it is denied on the route, before the guards run, until the counter
+   * has permits again. `@SkipRateLimit()` beside `@RateLimit` turns that counter off.
    */
   readonly afterGuards?: boolean | undefined;
 }
@@ -62,6 +63,7 @@ export type Routed = Either<IncomingMessage> & {
 };
 export type Options = NestOptions<Routed, unknown>;
 export type NestLimit = AttachedLimit<Routed, unknown, Options>;
+export type NestCheck = Check<Routed, unknown, Options>;
 
 export const nest: Platform<Routed, unknown> = {
   hasAddress: true,
@@ -104,8 +106,8 @@ export class RateLimitException extends HttpException {
   }
 }
 
-/** Throws if the limit denies the request. With a `known` denial, it is not checked. */
-export async function enforce(limit: NestLimit, context: ExecutionContext, known?: Denial<Options>): Promise<true> {
+/** Throws if the limit denies the request. If `check` is given, it decides in place of the limiter. */
+export async function enforce(limit: NestLimit, context: ExecutionContext, check?: NestCheck): Promise<true> {
   if (context.getType() !== "http") {
     limit.warn(
       "not_attached",
@@ -115,18 +117,12 @@ export async function enforce(limit: NestLimit, context: ExecutionContext, known
   }
   const http = context.switchToHttp();
   const [request, response] = [http.getRequest<Routed>(), http.getResponse<Either<ServerResponse>>()];
-  if (known === undefined) notePassed(request, limit);
-  const denial = known ?? (await limit.evaluate(request, response));
-  const charges = chargesOf(raw<IncomingMessage>(request));
-  releaseLater(charges, raw(response), response.raw && http.getResponse());
-  // A timeout may have responded while the limit was being checked.
-  if (!raw(response).headersSent) setHeaders(charges, raw(response));
-  holdForRefunds(charges, raw(response));
-  if (denial === null) {
-    if (dropIfDisconnected(charges, raw(response))) throw new HttpException("Client Closed Request", CLIENT_CLOSED);
-    refundLater(charges, raw(response));
-    return true;
-  }
+  const reply = response.raw && http.getResponse<HijackableReply>();
+  const target = { response: raw(response), reply, wasStarted: hasStarted(raw(response), reply) };
+  if (check === undefined) notePassed(request, limit);
+  const denial = await (check ? limit.evaluateWith(check, request, response) : limit.evaluate(request, response));
+  if (!admit(chargesOf(raw<IncomingMessage>(request)), denial !== null, target)) return drop(raw(response), reply);
+  if (denial === null) return true;
   const { refusal, decision, onDenied } = denial;
   if (onDenied !== undefined && decision !== null) {
     sendOneRetryAfter(raw(response));
@@ -135,4 +131,17 @@ export async function enforce(limit: NestLimit, context: ExecutionContext, known
     noResponse(limit.warn, '() => new HttpException("slow down", 429)');
   }
   throw new RateLimitException(refusal, decision);
+}
+
+type HijackableReply = Reply & { hijack(): unknown };
+
+/** Stops the handler, which a guard can do only with an exception. */
+async function drop(response: ServerResponse, reply: HijackableReply | undefined): Promise<never> {
+  if (hasStarted(response, reply) && !response.writableEnded) {
+    // Nest's exception filter would cut off a response that is still being written.
+    await new Promise((resolve) => finished(response, resolve));
+    // If the client has left, Fastify would otherwise write the headers again.
+    reply?.hijack();
+  }
+  throw new HttpException("Client Closed Request", CLIENT_CLOSED);
 }

@@ -5,7 +5,6 @@ import { attach } from "./attach.js";
 import { NamedLimits, namedLimitsOf } from "./named.js";
 import { enforce, type NestLimit, nest } from "./nest-guard.js";
 import { limitUnreached } from "./nest-unreached.js";
-import { isPromise } from "./platform.js";
 import { isConcurrency } from "./settle-by-name.js";
 
 /** A decorator's limit. It is created lazily, once the module's limit is known. */
@@ -131,9 +130,7 @@ async function check(steps: readonly Step[], waiting: Step[], context: Execution
     }
     waiting.push(step);
     const leavesGuardsOpen = !isLate(limit) && replacements.every(isLate);
-    if (!leavesGuardsOpen) continue;
-    const checked = limitUnreached(limit, replacements, context, () => waiting.length === 0);
-    if (isPromise(checked)) await checked;
+    if (leavesGuardsOpen) await limitUnreached(limit, replacements, context, () => waiting.length === 0);
   }
   return true;
 }

@@ -2,20 +2,23 @@
 // the limit that it replaces, in a separate counter.
 import type { ServerResponse } from "node:http";
 import type { ExecutionContext } from "@nestjs/common";
-import { countsOnly, Limiter, refunds } from "../internal.js";
-import type { Check } from "./attach.js";
+import type { Decision } from "../engine/decision.js";
+import { countsOnly, isOwn, Limiter, refunds } from "../internal.js";
+import type { SharedLimiter } from "../stores/shared.js";
 import { chargesIn } from "./charges.js";
 import type { FixedLimit } from "./limit.js";
-import { enforce, type NestLimit, nest, type Options, type Routed, raw } from "./nest-guard.js";
+import { enforce, type NestCheck, type NestLimit, nest, type Options, type Routed, raw } from "./nest-guard.js";
 import type { RequestLimiter } from "./options.js";
-import { andThen, type MaybePromise } from "./platform.js";
 import { register } from "./testing.js";
 
 type Replaced = FixedLimit<Routed, unknown, Options>;
 type KeyParts = (string | Uint8Array)[];
 
-/** The routes and keys whose separate counter is used up. They are kept in this process, to spare requests a store call. */
-const blocks = new WeakMap<RequestLimiter, Limiter>();
+/**
+ * The separate counters that this process has seen used up, so that other requests need no call to the store. The
+ * limiter confirms each denial, because the counter may have been reset since.
+ */
+const usedUp = new WeakMap<RequestLimiter, Limiter>();
 
 /** Throws if the key has used up its separate counter. Otherwise counts the request if it ends before `own` see it. */
 export function limitUnreached(
@@ -23,37 +26,35 @@ export function limitUnreached(
   own: readonly NestLimit[],
   context: ExecutionContext,
   isReached: () => boolean,
-): MaybePromise<unknown> {
-  const check: Check<Routed, unknown, Options> = (limit, request, response) => {
+): Promise<true> {
+  const check: NestCheck = async (limit, request, response) => {
     if (limit.gate !== undefined || limit.isDryRun) return null;
     // Read the key now, as the next request will. A guard may change what it returns.
-    return andThen(limit.keyOf(request, response), (key) => {
-      if (key === null) return null;
-      const parts = Array.isArray(key) ? key : [key];
-      const denial = blocks.get(limit.limiter)?.peek(onRoute(request, parts));
-      if (denial?.blocked) {
-        return andThen(isExempt(own, request, response), (isFree) =>
-          isFree ? null : limit.apply(request, response, key, denial),
-        );
+    const key = await limit.keyOf(request, response);
+    if (key === null) return null;
+    const counter: KeyParts = ["unreached", nest.route?.(request) ?? "", ...(Array.isArray(key) ? key : [key])];
+    if (usedUp.get(limit.limiter)?.peek(counter).blocked && !(await isExempt(own, request, response))) {
+      const cost = await costOf(limit, request, response);
+      const decision = cost === 0 ? undefined : await lookUp(limit, counter, cost);
+      if (decision?.allowed === false) return limit.apply(request, response, key, decision);
+    }
+    const outgoing = raw(response as ServerResponse);
+    outgoing.once("finish", async () => {
+      if (isReached() || !isRejection(outgoing.statusCode)) return;
+      try {
+        if (!(await isExempt(own, request, response))) await count(limit, counter, request, response);
+      } catch (error) {
+        limit.warn("wrong_result", `a request that a guard rejected was not counted: ${error}`, "unreached");
       }
-      raw(response as ServerResponse).once("finish", async () => {
-        if (isReached()) return;
-        try {
-          if (!(await isExempt(own, request, response))) await count(limit, parts, request, response);
-        } catch (error) {
-          limit.warn("wrong_result", `a request that a guard rejected was not counted: ${error}`, "unreached");
-        }
-      });
-      return null;
     });
+    return null;
   };
-  const http = context.switchToHttp();
-  const evaluated = replaced.evaluateWith(check, http.getRequest(), http.getResponse());
-  return andThen(evaluated, (denial) => denial && enforce(replaced, context, denial));
+  return enforce(replaced, context, check);
 }
 
-function onRoute(request: Routed, key: KeyParts): KeyParts {
-  return [nest.route?.(request) ?? "", ...key];
+/** A cache hit or an outage is not the client's fault, and must not lock it out. */
+function isRejection(status: number): boolean {
+  return status >= 300 && status < 500 && status !== 304;
 }
 
 async function isExempt(own: readonly NestLimit[], request: Routed, response: unknown): Promise<boolean> {
@@ -68,26 +69,52 @@ async function isExempt(own: readonly NestLimit[], request: Routed, response: un
   }
 }
 
-async function count(limit: Replaced, key: KeyParts, request: Routed, response: unknown): Promise<void> {
+async function costOf(limit: Replaced, request: Routed, response: unknown): Promise<number> {
+  const cost = (await limit.costOf(request, response)) ?? 1;
+  return countsOnly(limit.limiter) ? Math.min(cost, 1) : cost;
+}
+
+async function count(limit: Replaced, counter: KeyParts, request: Routed, response: unknown): Promise<void> {
   const { limiter, refundIf = [] } = limit;
   const { statusCode } = raw(response as ServerResponse);
   // A denial by another limit costs nothing here either.
   if (chargesIn(request)?.all.some(({ state }) => state === "denied")) return;
   const isRefunded =
     typeof refundIf === "function" ? await refundIf(statusCode, request, response) : refunds(refundIf, statusCode);
-  const cost = isRefunded ? 0 : await limit.costOf(request, response);
+  const cost = isRefunded ? 0 : await costOf(limit, request, response);
   if (cost === 0) return;
-  const decision = await limiter.check(["unreached", ...onRoute(request, key)], countsOnly(limiter) ? 1 : cost);
-  if (decision.allowed && (decision.remaining >= decision.cost || decision.decidedBy === "nobody")) return;
-  const ms = decision.retryAfterMs || decision.resetAfterMs;
-  if (ms > 0) blocksOf(limit).block(onRoute(request, key), { ms });
+  // The guards have done their work, so the request counts even above the limit.
+  const decision = await (canChargeAndPeek(limiter) ? limiter.charge(counter, cost) : limiter.check(counter, cost));
+  if (decision.allowed && (decision.remaining >= cost || decision.decidedBy === "nobody")) return;
+  await lookUp(limit, counter, cost);
 }
 
-function blocksOf({ limiter, options: { clock, maxIdentities } }: Replaced): Limiter {
-  let found = blocks.get(limiter);
+/** Returns the decision that a counter would give, and remembers whether it is used up. */
+async function lookUp(limit: Replaced, counter: KeyParts, cost: number): Promise<Decision> {
+  const decision = await peek(limit.limiter, counter, cost);
+  const ms = decision.retryAfterMs || decision.resetAfterMs;
+  if (decision.allowed) usedUp.get(limit.limiter)?.reset(counter);
+  else if (ms > 0) usedUpOf(limit).block(counter, { ms });
+  return decision;
+}
+
+async function peek(limiter: RequestLimiter, counter: KeyParts, cost: number): Promise<Decision> {
+  if (canChargeAndPeek(limiter)) return limiter.peek(counter, cost);
+  const decision = await limiter.check(counter, cost);
+  if (decision.allowed && !countsOnly(limiter)) await limiter.refund(counter, decision);
+  return decision;
+}
+
+/** A user's own limiter and an increment function can only check. */
+function canChargeAndPeek(limiter: RequestLimiter): limiter is SharedLimiter {
+  return isOwn(limiter) && !countsOnly(limiter);
+}
+
+function usedUpOf({ limiter, options: { clock, maxIdentities } }: Replaced): Limiter {
+  let found = usedUp.get(limiter);
   if (found === undefined) {
     found = new Limiter(limiter.policies, { clock, maxIdentities });
-    blocks.set(limiter, found);
+    usedUp.set(limiter, found);
     register(found);
   }
   return found;

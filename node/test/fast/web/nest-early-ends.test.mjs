@@ -1,0 +1,110 @@
+// Requests of Nest that end before the limit which replaces the module's. Python runs the same table.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { Controller, Get, HttpException, Module, UseGuards } from "@nestjs/common";
+import { NestFactory } from "@nestjs/core";
+import { FastifyAdapter } from "@nestjs/platform-fastify";
+import { Limiter, ManualClock, shared } from "ratelimit-rs";
+import { RateLimit, RateLimitModule, rateLimit, SkipRateLimit } from "ratelimit-rs/nest";
+import { served } from "../../support/servers.mjs";
+import { deadlineMs } from "../../support/time.mjs";
+import { expectWarnings } from "../../support/web-warnings.mjs";
+
+const table = JSON.parse(readFileSync(new URL("../../../../tests/web/early_ends.json", import.meta.url), "utf8"));
+
+/** Starts an application with this default limit, and returns a function that runs steps of the table. */
+async function start(context, limiter, { clock, adapter = [], decorators = [], options } = {}) {
+  let authentications = 0;
+  function canActivate(execution) {
+    authentications += 1;
+    const { step, status } = execution.switchToHttp().getRequest().query;
+    if (step === "throw") throw new Error("the database is down");
+    if (step === "end") throw new HttpException("ended", Number(status));
+    return true;
+  }
+  class Routes {
+    orders() {}
+  }
+  const own = RateLimit("sliding 99/hour", { afterGuards: true });
+  const all = [Get("orders"), ...decorators, UseGuards({ canActivate }), own];
+  Reflect.decorate(all, Routes.prototype, "orders", { value: Routes.prototype.orders });
+  Controller()(Routes);
+  const metadata = { imports: [RateLimitModule.forRoot(limiter, options)], controllers: [Routes] };
+  const nest = await NestFactory.create(Reflect.decorate([Module(metadata)], class {}), ...adapter, { logger: false });
+  await nest.init();
+  await nest.getHttpAdapter().getInstance().ready?.();
+  const app = await served(context, nest.getHttpServer());
+
+  async function run(step, number) {
+    if (step === "wait") return clock.advance(Number(number));
+    if (step === "clear") return limiter.clear();
+    if (step === "reset") return limiter.reset(["unreached", "GET /orders", "127.0.0.1"]);
+    const before = authentications;
+    const { status } = await app.ask(`/orders?step=${step}&status=${number}`);
+    assert.equal(status, { end: Number(number), throw: 500, served: 200, denied: 429, limited: 429 }[step], step);
+    assert.equal(authentications - before, step === "denied" ? 0 : 1, step);
+  }
+  return async (...steps) => {
+    for (const step of steps) await run(...step.split(" "));
+  };
+}
+
+function custom(clock) {
+  const limiter = new Limiter(table.default, { clock });
+  const methods = ["check", "refund", "reset", "clear"].map((name) => [name, limiter[name].bind(limiter)]);
+  return { policies: limiter.policies, ...Object.fromEntries(methods) };
+}
+
+for (const [title, adapterOf, limiterOf] of [
+  ["on Express", () => [], (clock) => new Limiter(table.default, { clock })],
+  [
+    "on Fastify with a store",
+    () => [new FastifyAdapter()],
+    (clock, name) => shared(table.default, { name, store: "memory://", clock }),
+  ],
+  ["with a custom limiter", () => [], custom],
+]) {
+  for (const { name, steps } of table.rows) {
+    test(`Nest ${title}: ${name}`, async (context) => {
+      const clock = new ManualClock(0);
+      const run = await start(context, limiterOf(clock, name), { clock, adapter: adapterOf() });
+      await run(...steps);
+      expectWarnings();
+    });
+  }
+}
+
+test("only a key that is used up costs a valid request a call to the limiter", async (context) => {
+  const limiter = custom();
+  const { mock } = context.mock.method(limiter, "check");
+  const run = await start(context, limiter);
+  await run("served", "end 401", "served");
+  assert.equal(mock.callCount(), 1);
+  await run("end 401", "clear", "served");
+  mock.resetCalls();
+  await run("served");
+  assert.equal(mock.callCount(), 0);
+});
+
+test("with an increment function, a denial ends when the count is removed", async (context) => {
+  let count = 0;
+  const run = await start(
+    context,
+    shared("2/366d", { name: "counted", store: () => ++count, deadlineMs, refusalMemoryMs: 0 }),
+  );
+  await run("end 401", "end 401", "denied");
+  count = 0;
+  await run("served", "served", "served");
+  expectWarnings();
+});
+
+test("SkipRateLimit beside the route's limit turns the count off", async (context) => {
+  const run = await start(context, table.default, { decorators: [SkipRateLimit()] });
+  await run("end 401", "end 401", "end 401", "served");
+});
+
+test("a denial by a guard's limit is free", async (context) => {
+  const run = await start(context, table.default, { decorators: [UseGuards(rateLimit("0/day"))] });
+  await run("limited", "limited", "limited");
+});

@@ -1,0 +1,137 @@
+// A response of Node.js that other code starts before a limit, or while it waits for its store.
+import assert from "node:assert/strict";
+import { createServer } from "node:http";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Controller, Get, Module, Res, UseGuards } from "@nestjs/common";
+import { NestFactory } from "@nestjs/core";
+import { FastifyAdapter } from "@nestjs/platform-fastify";
+import express from "express";
+import Fastify from "fastify";
+import Koa from "koa";
+import { Limiter } from "ratelimit-rs";
+import { concurrency } from "ratelimit-rs/concurrency";
+import { rateLimit as onExpress } from "ratelimit-rs/express";
+import { rateLimit as onFastify } from "ratelimit-rs/fastify";
+import { rateLimit as onKoa } from "ratelimit-rs/koa";
+import { rateLimit as onNest, RateLimitModule } from "ratelimit-rs/nest";
+import { served } from "../../support/servers.mjs";
+
+const nestOn = (adapter) => async (before, limits, handle) => {
+  class Routes {
+    index(response) {
+      handle(response.raw ?? response);
+    }
+  }
+  function canActivate(context) {
+    const response = context.switchToHttp().getResponse();
+    before(response.raw ?? response);
+    return true;
+  }
+  const guards = UseGuards({ canActivate }, ...limits.map((limit) => onNest(limit)));
+  Res()(Routes.prototype, "index", 0);
+  Reflect.decorate([Get(), guards], Routes.prototype, "index", { value: Routes.prototype.index });
+  Controller()(Routes);
+  const metadata = { imports: [RateLimitModule.forRoot(() => null)], controllers: [Routes] };
+  const app = await NestFactory.create(Reflect.decorate([Module(metadata)], class {}), ...adapter(), { logger: false });
+  await app.init();
+  await app.getHttpAdapter().getInstance().ready?.();
+  return app.getHttpServer();
+};
+
+/** Each returns a server that calls `before`, the limits and `handle`. The functions get Node's response. */
+const SERVERS = {
+  Express(before, limits, handle) {
+    const app = express().use((_, response, next) => {
+      before(response);
+      next();
+    });
+    return createServer(app.use(...limits.map((limit) => onExpress(limit)), (_, response) => handle(response)));
+  },
+  async Fastify(before, limits, handle) {
+    const app = Fastify().addHook("onRequest", async (_, reply) => void before(reply.raw));
+    for (const limit of limits) await app.register(onFastify, limit);
+    await app.get("/", (_, reply) => void handle(reply.raw)).ready();
+    return app.server;
+  },
+  Koa(before, limits, handle) {
+    const app = new Koa().use((context, next) => {
+      context.respond = false;
+      before(context.res);
+      return next();
+    });
+    for (const limit of limits) app.use(onKoa(limit));
+    return createServer(app.use(({ res }) => handle(res)).callback());
+  },
+  "Nest on Express": nestOn(() => []),
+  "Nest on Fastify": nestOn(() => [new FastifyAdapter()]),
+};
+
+const key = () => "ada";
+const openStream = (response) => response.writeHead(200).write("open ");
+const finish = (response) => response.end("handled");
+
+for (const [name, serverOf] of Object.entries(SERVERS)) {
+  test(`${name}: after early headers, an allowed request runs and a denied one ends`, async (context) => {
+    const outer = new Limiter("sliding 9/day");
+    const limits = [
+      { limit: outer, key, name: "outer" },
+      { limit: concurrency(1), name: "jobs" },
+      { limit: "sliding 2/day" },
+    ];
+    const app = await served(context, await serverOf(openStream, limits, finish));
+    for (const body of ["open handled", "open handled", "open "]) assert.equal((await app.ask("/")).body, body);
+    assert.equal(outer.remaining("ada"), 7);
+  });
+
+  test(`${name}: a denied client does not wait for the length that early headers announced`, async (context) => {
+    const announce = (response) => response.writeHead(200, { "content-length": 7 });
+    const app = await served(context, await serverOf(announce, [{ limit: "0/day" }], finish));
+    await assert.rejects(app.ask("/"), { code: "ECONNRESET" });
+  });
+
+  test(`${name}: a timeout during the check stops the handler, and keeps its response`, async (context) => {
+    async function stream(response) {
+      response.writeHead(503).write("too ");
+      // The limit decides in this turn.
+      await nextTurn();
+      response.end("late");
+    }
+    const rows = [
+      [() => {}, (response) => response.writeHead(503).end("too late"), "too late"],
+      [() => {}, stream, "too late"],
+      [openStream, (response) => response.end("too late"), "open too late"],
+    ];
+    let row;
+    let current;
+    let policy;
+    function before(response) {
+      current = response;
+      row[0](response);
+    }
+    async function limit() {
+      await nextTurn();
+      row[1](current);
+      return policy;
+    }
+    const handle = context.mock.fn();
+    const app = await served(context, await serverOf(before, [{ limit }], handle));
+    for (policy of ["9/day", "0/day"]) {
+      for (row of rows) assert.equal((await app.ask("/")).body, row[2]);
+    }
+    assert.equal(handle.mock.callCount(), 0);
+  });
+}
+
+for (const [title, options, body] of [
+  ["onDenied can write to the stream", { onDenied: (_, response) => response.end("slow down") }, "open slow down"],
+  ["a soft limit lets the request through", { handler: (_request, _response, next) => next() }, "open 200"],
+  ["message is not sent", { message: "slow down" }, "open "],
+  ["statusCode is not sent", { statusCode: 503 }, "open "],
+]) {
+  test(`Express: after early headers, ${title}`, async (context) => {
+    const handle = (response) => response.end(String(response.statusCode));
+    const app = await served(context, SERVERS.Express(openStream, [{ limit: "0/day", ...options }], handle));
+    assert.equal((await app.ask("/")).body, body);
+  });
+}
