@@ -79,6 +79,7 @@ assert.equal((await nest.inject({ url: "/" })).statusCode, 429);
 expectWarning("bypassed_filter");
 await nest.close();
 
-const proxied = await Fastify().register(rateLimit, { limit: "9/day" });
+const proxied = Fastify();
+await proxied.register(rateLimit, { limit: "9/day" });
 await proxied.inject({ url: "/", headers: { "x-real-ip": "203.0.113.7" } });
 expectWarning("missing_forwarding_field");
