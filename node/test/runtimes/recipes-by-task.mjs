@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { HttpException } from "@nestjs/common";
 import { blocksOf } from "../support/pages.mjs";
 import { until } from "../support/programs.mjs";
-import { seen, start } from "../support/servers.mjs";
+import { seen, start, statuses } from "../support/servers.mjs";
 import { warnings } from "../support/web-warnings.mjs";
 import { from, header, limits, load, next, onApp, passes, post, sections, serve, WEB, write } from "./recipes.mjs";
 
@@ -67,6 +67,9 @@ export const TASKS = {
       for (const who of [ada, {}]) await limits(app, "/account", 20, who);
       await limits(app, "/export", exports, post({}));
     }
+    seen.peer = "203.0.113.3";
+    await statuses(app, "/search", 100, header("x-token", "guessed"));
+    await limits(app, "/account", 0, ada);
 
     for (const [name, key] of rowsOf("Who is limited", 4)) {
       let user;

@@ -1,6 +1,6 @@
 // What only Nest has: the module and its decorators. web-recipes.test.mjs has their usual use.
 import { All, Catch, Controller, Get, HttpException, Module, Next, UseGuards } from "@nestjs/common";
-import { APP_FILTER, NestFactory } from "@nestjs/core";
+import { APP_FILTER, APP_GUARD, NestFactory } from "@nestjs/core";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -112,6 +112,18 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
       c: [RateLimit(ONE), LoggedIn()], d: [LoggedIn(), RateLimit(ONE)],
     })],
   }, { "a?user=ada": [200, 429], "a?user=bob": [200], "b?user=ada": [200, 200, 429], c: [403, 429], d: [403, 429] }, /^not_inherited: .*Routes.c .*Repeat key/);
+
+  for (const isFirst of [true, false]) {
+    const rejecting = Module({ providers: [{ provide: APP_GUARD, useValue: { canActivate: () => false } }] });
+    const imports = [RateLimitModule.forRoot(ONE), Reflect.decorate([rejecting], class {})];
+    each(`the module ${isFirst ? "counts what a later" : "misses what an earlier"} import's guard rejects`, {
+      imports: isFirst ? imports : imports.reverse(), controllers: [controller({ a: [] })],
+    }, { a: [403, isFirst ? 429 : 403] });
+  }
+
+  each("without the module, only decorated routes are limited, and the lower decorator runs first", {
+    controllers: [controller({ free: [], below: [LoggedIn(), RateLimit(ONE)], above: [RateLimit(ONE), LoggedIn()] })],
+  }, { free: [200, 200], below: [403, 429], above: [403, 403] });
 
   const late = (options) => [LoggedIn(), RateLimit("sliding 9/day", { key, afterGuards: true, ...options })];
   for (const [title, limit, options] of [["in memory", TWO], ["in a store", TWO, { name, store: "memory://" }], ["with a plan", async () => TWO]]) {
