@@ -1,43 +1,20 @@
 // The accepted differences, each with its reason. docs/guides/migrating.md and migrating-javascript.md tell users about
-// all of them.
+// all of them. Where the guide has an option that keeps the old behavior, the translation uses that instead.
 //
-// None excuses a seed. Each function removes one cause, on the peer's side or from the clock, and all else must agree.
+// The peers run unchanged. A difference excuses one response, in one direction, and only after the traffic that causes
+// it. All counters then expire, and the comparison goes on.
+//
+// Each function gets the limits on the request's path, the exchange `{ request, theirs, ours }` that differs, and the
+// earlier exchanges since the counters last expired.
 import { WINDOWS_MS } from "./requests.mjs";
 
-/**
- * All peers, looser: a denied request costs nothing, also in the limits that it had passed. A client that retries too
- * early must not use up its other limits. The peers' stores record here how to undo each hit.
- */
-export class DenialsAreFree {
-  #hits = [];
+const isDenial = (outcome) => /^429|soft/.test(outcome);
+const onSameRoute = ({ request }, earlier) => earlier.filter((other) => other.request.route === request.route);
+const hasVaryingCount = (limits) => limits.some((limit) => limit.countBy === "byMethod");
 
-  record(undo) {
-    this.#hits.push({ undo, isWaived: false });
-  }
-
-  /** The last limit denied the request, but let it through. */
-  waiveLast() {
-    this.#hits.at(-1).isWaived = true;
-  }
-
-  endRequest(status) {
-    for (const { undo, isWaived } of this.#hits.splice(0)) {
-      if (status === 429 || isWaived) undo();
-    }
-    return status;
-  }
-}
-
-/**
- * All peers, looser: a real CORS preflight is free without `countPreflight`. A browser sends it on its own, and hides
- * its 429 from the script. Returns the peer's `skip`.
- */
-export function preflightsAreFree(skip, { countPreflight }) {
-  if (countPreflight) return skip;
-  return (request) => {
-    const isPreflight = "access-control-request-method" in request.headers && !("cookie" in request.headers);
-    return isPreflight || (skip?.(request) ?? false);
-  };
+/** Returns whether some of the exchanges have this method, and some have another. */
+function mixes(method, exchanges) {
+  return new Set(exchanges.map(({ request }) => request.method === method)).size === 2;
 }
 
 /**
@@ -49,42 +26,55 @@ export function afterPause(nowMs, length) {
   return length === "short" ? nowMs + minute : (Math.ceil(nowMs / hour) + 2) * hour;
 }
 
-/**
- * Fastify, looser: each number that a `max` function returns has its own counter, because the policy is part of the
- * storage key. Returns the key for the peer's store. Express follows the guide's row with a view instead.
- */
-export function counterPerMax(key, max) {
-  return `${max} ${key}`;
+/** Express, looser: a request costs nothing in the limit that denies it. That shows when the client's number rises. */
+export function ownDenialIsFree(limits, { request, theirs }, earlier) {
+  const hasRisen = hasVaryingCount(limits) && request.method === "GET";
+  return (
+    hasRisen && isDenial(theirs) && earlier.some((other) => other.request.method !== "GET" && isDenial(other.theirs))
+  );
 }
 
-/**
- * Fastify, stricter: HEAD shares the limit of its GET route. The peer gives it a second counter, although it runs the
- * same handler. Returns the methods of the peer's route.
- */
-export function headSharesGet(methods) {
-  return [...methods, "HEAD"];
+/** Fastify, looser: each number that a `max` function returns has its own counter, as part of the storage key. */
+export function counterPerMax(limits, exchange, earlier) {
+  return hasVaryingCount(limits) && isDenial(exchange.theirs) && mixes("GET", [...earlier, exchange]);
 }
 
-/**
- * Fastify, stricter: routes that are added before the plugin has loaded are limited too. The peer silently leaves them
- * unlimited, so its registration is always awaited.
- */
-export function awaitsRegistration(isOurs, { unawaited }) {
-  return !isOurs || !unawaited;
-}
-
-/**
- * Nest, stricter: a limit applies even if it is beside or below a skip decorator, where the peer silently ignores it.
- * Returns what the peer's `@SkipThrottle` says.
- */
-export function limitBeatsSkip({ limit, skips }) {
-  return limit === undefined ? skips : false;
+/** Fastify, stricter: HEAD shares the limit of its GET route. The peer gives the same handler a second counter. */
+export function headSharesGet(limits, exchange, earlier) {
+  const exchanges = [...onSameRoute(exchange, earlier), exchange];
+  return limits.some((limit) => limit.isOfRoute) && isDenial(exchange.ours) && mixes("HEAD", exchanges);
 }
 
 /**
  * Nest, stricter: the end of a lockout does not clear the counters, so it cannot shorten a window, and all policies have
- * one lockout. In the peer, a short block raises the rate of a client that exceeds it. Returns its `blockDuration`.
+ * one lockout. In the peer, a short block raises the rate of a client that exceeds it.
  */
-export function blockCoversWindow(lockoutMs, windowMs) {
-  return Math.max(lockoutMs, windowMs);
+export function lockoutKeepsCounters([own], exchange, earlier) {
+  const mayEndEarly = own.hasTwoWindows || own.blockMs < WINDOWS_MS[own.window];
+  const wasBlocked = onSameRoute(exchange, earlier).some(
+    (other) => isDenial(other.theirs) && other.atMs < exchange.atMs,
+  );
+  return mayEndEarly && wasBlocked && isDenial(exchange.ours);
+}
+
+/** Nest, looser: `afterGuards` checks in an interceptor, so it misses what an earlier one serves from a cache. */
+export function cacheHitsAreFree([own], exchange, earlier) {
+  const hasHit = [...onSameRoute(exchange, earlier), exchange].some(({ ours }) => ours.includes("cache"));
+  return own.afterGuards && hasHit && isDenial(exchange.theirs);
+}
+
+/**
+ * Nest, stricter: wrong passwords that never reach a limit with `afterGuards` can lock their client out. The peer lets
+ * it guess forever. This looks at what the client sent, so it never excuses the lockout of one with only valid requests.
+ */
+export function guessesLockOut([own, ...replaced], exchange, earlier) {
+  const guesses = onSameRoute(exchange, earlier).filter(({ request }) => request.wrongPassword);
+  const hasGuessed = ({ key }) => guesses.some(({ request }) => mayShareKey(key, request, exchange.request));
+  return own.afterGuards && isDenial(exchange.ours) && replaced.some(hasGuessed);
+}
+
+function mayShareKey(key, one, other) {
+  // Before the login, no request has a user.
+  if (key === "user" || (key === "optional" && one.noToken && other.noToken)) return true;
+  return one.user === other.user || one.address === other.address;
 }

@@ -3,8 +3,8 @@ import { createRequire } from "node:module";
 import express from "express";
 import { MemoryStore, rateLimit as theirRateLimit } from "express-rate-limit";
 import { Limiter } from "ratelimit-rs";
-import { DenialsAreFree, preflightsAreFree } from "./accepted.mjs";
-import { COUNTS, handle, KEYS, logIn, ROUTES, SKIPS, WINDOWS_MS, withFallback } from "./requests.mjs";
+import { ownDenialIsFree } from "./accepted.mjs";
+import { COUNTS, handle, KEYS, logIn, ROUTES, readCache, SKIPS, WINDOWS_MS, withFallback } from "./requests.mjs";
 import { sendTo } from "./server.mjs";
 
 const rateLimit = createRequire(import.meta.url)("ratelimit-rs/express");
@@ -27,19 +27,26 @@ export function generate(random) {
     successTest: random.maybe(0.4, ...Object.keys(SUCCESS_TESTS)),
     handler: random.maybe(0.3, "respond", "passError", "reject", "soft"),
     awaited: random.maybe(0.2),
-    countPreflight: random.maybe(0.3),
   });
   const level = () => ({
     limit: random.maybe(0.5, limit()),
     usesShared: random.maybe(0.15),
     login: random.maybe(0.25, "before", "after"),
+    cache: random.maybe(0.2, "before", "after"),
   });
   const route = () => ({ ...level(), inRouter: random.maybe(0.4), all: random.maybe(0.3), resets: random.maybe(0.15) });
-  return { site: level(), router: level(), errorHandler: random.maybe(0.3), a: route(), b: route(), c: route() };
+  const app = { site: level(), router: level(), a: route(), b: route(), c: route() };
+  return { ...app, errorHandler: random.maybe(0.3), optionalLogin: random.maybe(0.4) };
+}
+
+export const ACCEPTED = [ownDenialIsFree];
+
+export function limitsOn(description, route) {
+  return ["site", "router", route].flatMap((level) => description[level]?.limit ?? []);
 }
 
 /** The options that the application had before its migration. */
-function oldOptions(limit, trace, denials) {
+function oldOptions(limit, trace) {
   const error = Object.assign(new Error("slow down"), { status: 429 });
   const handlers = {
     respond(_request, response) {
@@ -50,7 +57,6 @@ function oldOptions(limit, trace, denials) {
     reject: () => Promise.reject(error),
     soft(_request, _response, next) {
       trace.push("soft");
-      denials?.waiveLast();
       next();
     },
   };
@@ -65,8 +71,15 @@ function oldOptions(limit, trace, denials) {
   };
 }
 
+/** Returns whether the old options refund a response with status 429. */
+function refundsDenials({ refunds, successTest }) {
+  const isSuccess = successTest === "sync" || successTest === "async";
+  return refunds === (isSuccess ? "skipSuccessfulRequests" : "skipFailedRequests");
+}
+
 function translated(old, { count = 5, window = "minute", ...limit }) {
-  const options = { ...old, keyGenerator: withFallback(old.keyGenerator), countPreflight: limit.countPreflight };
+  const options = { ...old, keyGenerator: withFallback(old.keyGenerator), countPreflight: true };
+  if (!refundsDenials(limit)) options.rollBack = false;
   if (old.requestWasSuccessful === SUCCESS_TESTS.flag) {
     options.requestWasSuccessful = (request, response) => Boolean(old.requestWasSuccessful(request, response));
   }
@@ -76,24 +89,6 @@ function translated(old, { count = 5, window = "minute", ...limit }) {
     return { ...options, windowMs: undefined, limit: view };
   }
   return limit.sliding ? { ...options, windowMs: undefined, limit: `sliding ${count}/${window}` } : options;
-}
-
-class RecordingStore extends MemoryStore {
-  constructor(denials) {
-    super();
-    this.denials = denials;
-  }
-
-  async increment(key) {
-    const result = await super.increment(key);
-    const client = this.getClient(key);
-    const before = client.totalHits - 1;
-    this.denials.record(() => {
-      // The peer may have refunded the hit already.
-      client.totalHits = Math.min(client.totalHits, before);
-    });
-    return result;
-  }
 }
 
 /** Calls a limiter from the application's own middleware. */
@@ -107,27 +102,34 @@ function awaiting(middleware) {
 }
 
 export function start(description, isOurs, trace) {
-  const denials = new DenialsAreFree();
   const stores = [];
 
   function middlewareOf(limit) {
-    if (isOurs) return rateLimit(translated(oldOptions(limit, trace), limit));
-    const old = oldOptions(limit, trace, denials);
-    const store = new RecordingStore(denials);
+    const old = oldOptions(limit, trace);
+    if (isOurs) return rateLimit(translated(old, limit));
+    const store = new MemoryStore();
     stores.push(store);
-    return theirRateLimit({ ...old, store, skip: preflightsAreFree(old.skip, limit) });
+    return theirRateLimit({ ...old, store });
   }
 
   const shared = middlewareOf({ count: 4 });
-  const authenticate = (request, response, next) => (logIn(request, trace) ? next() : response.sendStatus(401));
+  const authenticate = (request, response, next) =>
+    logIn(request, trace, description) ? next() : response.sendStatus(401);
 
-  function chainOf({ limit, usesShared, login, resets } = {}) {
+  function serveCached(request, response, next) {
+    const status = readCache(request, trace);
+    return status ? response.status(status).end() : next();
+  }
+
+  function chainOf({ limit, usesShared, login, cache, resets } = {}) {
     const own = limit && middlewareOf(limit);
     const chain = [];
     if (login === "before") chain.push(authenticate);
+    if (cache === "before") chain.push(serveCached);
     if (usesShared) chain.push(shared);
     if (own) chain.push(limit.awaited ? awaiting(own) : own);
     if (login === "after") chain.push(authenticate);
+    if (cache === "after") chain.push(serveCached);
     if (own && resets) {
       const key = KEYS[limit.key] ?? ((request) => request.ip);
       chain.push(async (request, _response, next) => {
@@ -162,7 +164,7 @@ export function start(description, isOurs, trace) {
     });
   }
   return {
-    send: async (message) => denials.endRequest(await sendTo(app, message)),
+    send: (message) => sendTo(app, message),
     close() {
       for (const store of stores) store.shutdown();
     },

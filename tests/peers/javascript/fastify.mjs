@@ -1,10 +1,9 @@
 // @fastify/rate-limit, and its translation by the guide.
 import theirPlugin from "@fastify/rate-limit";
-import LocalStore from "@fastify/rate-limit/store/LocalStore.js";
 import Fastify from "fastify";
 import { rateLimit } from "ratelimit-rs/fastify";
-import { awaitsRegistration, counterPerMax, DenialsAreFree, headSharesGet, preflightsAreFree } from "./accepted.mjs";
-import { COUNTS, handle, KEYS, logIn, ROUTES, SKIPS, withoutUndefined } from "./requests.mjs";
+import { counterPerMax, headSharesGet } from "./accepted.mjs";
+import { COUNTS, handle, KEYS, logIn, ROUTES, readCache, SKIPS, withoutUndefined } from "./requests.mjs";
 
 export function generate(random) {
   const limit = () => ({
@@ -19,6 +18,7 @@ export function generate(random) {
   const scope = (probability) => ({
     plugin: random.maybe(probability, { ...limit(), global: random.maybe(0.35, false, false, true) }),
     login: random.maybe(0.3, "before", "after"),
+    cache: random.maybe(0.25, "onRequest", "preHandler"),
   });
   const route = () => ({
     limit: random.maybe(0.55, limit(), limit(), limit(), false),
@@ -30,7 +30,15 @@ export function generate(random) {
   // Without `await`, we warn that a later hook cannot keep its order.
   const hasHook = [app.site.plugin, app.a.limit, app.b.limit, app.c.limit].some((limit) => limit?.hook);
   app.site.unawaited = random.maybe(hasHook ? 0 : 0.3);
-  return { ...app, errorHandler: random.maybe(0.3), countPreflight: random.maybe(0.3) };
+  return { ...app, errorHandler: random.maybe(0.3), optionalLogin: random.maybe(0.4) };
+}
+
+export const ACCEPTED = [counterPerMax, headSharesGet];
+
+export function limitsOn(description, route) {
+  const { limit, inScope } = description[route] ?? {};
+  const own = limit && { ...limit, isOfRoute: true };
+  return [description.site?.plugin, inScope && description.scope?.plugin, own].filter(Boolean);
 }
 
 const tooMany = () => Object.assign(new Error("slow down"), { statusCode: 429 });
@@ -56,57 +64,41 @@ function translated({ allowList, errorResponseBuilder, ...kept }) {
   return withoutUndefined({ ...kept, skip: allowList, onDenied: errorResponseBuilder });
 }
 
-function translatedPlugin(old, { errorHandler, countPreflight }) {
-  const options = { ...translated(old), countPreflight };
+function translatedPlugin(old, { errorHandler }) {
+  const options = { ...translated(old), countPreflight: true, rollBack: false };
   if (old.max === undefined && old.timeWindow === undefined) options.max = 1000;
   if (errorHandler) options.onDenied ??= tooMany;
   return options;
 }
 
-function recordingStore(denials) {
-  return class RecordingStore {
-    #store = new LocalStore();
-
-    incr(key, callback, timeWindow, max) {
-      const counter = counterPerMax(key, max);
-      denials.record(() => this.#store.decr(counter, () => {}, timeWindow));
-      this.#store.incr(counter, callback, timeWindow, max);
-    }
-
-    child() {
-      return new RecordingStore();
-    }
-  };
-}
-
 export async function start(description, isOurs, trace) {
-  const denials = new DenialsAreFree();
-
   async function authenticate(request, reply) {
-    if (!logIn(request, trace)) return reply.code(401).send();
+    if (!logIn(request, trace, description)) return reply.code(401).send();
+  }
+
+  async function serveCached(request, reply) {
+    const status = readCache(request, trace);
+    if (status) return reply.code(status).send();
   }
 
   function register(scope, old) {
     if (isOurs) return scope.register(rateLimit, translatedPlugin(old, description));
-    const allowList = preflightsAreFree(old.allowList, description);
-    return scope.register(theirPlugin, { ...old, allowList, store: recordingStore(denials) });
+    return scope.register(theirPlugin, old);
   }
 
-  function routeOptions(old) {
-    if (isOurs) return translated(old);
-    return old.allowList ? { ...old, allowList: preflightsAreFree(old.allowList, description) } : old;
-  }
+  const routeOptions = (old) => (isOurs ? translated(old) : old);
 
   async function fill(scope, names, level = {}) {
     if (level.login === "before") scope.addHook("onRequest", authenticate);
     const registration = level.plugin && register(scope, oldOptions(level.plugin, trace));
-    if (awaitsRegistration(isOurs, level)) await registration;
+    // The peer limits nothing without `await`, but a migration may lose it.
+    if (!isOurs || !level.unawaited) await registration;
     if (level.login === "after") scope.addHook("onRequest", authenticate);
+    if (level.cache) scope.addHook(level.cache, serveCached);
     for (const name of names) {
       const { limit, login, takesOptions } = description[name] ?? {};
-      const methods = takesOptions ? ["GET", "POST", "OPTIONS"] : ["GET", "POST"];
       scope.route({
-        method: isOurs ? methods : headSharesGet(methods),
+        method: takesOptions ? ["GET", "POST", "OPTIONS"] : ["GET", "POST"],
         url: `/${name}`,
         config: { rateLimit: limit && routeOptions(oldOptions(limit, trace)) },
         ...(login && { [login]: authenticate }),
@@ -127,7 +119,7 @@ export async function start(description, isOurs, trace) {
   await fill(app, outer, description.site);
   await app.register((scope) => fill(scope, inner, description.scope));
   return {
-    send: async (message) => denials.endRequest((await app.inject(message)).statusCode),
+    send: async (message) => (await app.inject(message)).statusCode,
     close: () => app.close(),
   };
 }

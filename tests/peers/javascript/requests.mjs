@@ -3,8 +3,10 @@ import { setImmediate } from "node:timers/promises";
 
 export const ROUTES = ["a", "b", "c"];
 export const WINDOWS_MS = { minute: 60_000, hour: 3_600_000 };
+/** A client that sends only valid requests. */
+export const VALID_CLIENT = { user: "cy", address: "192.0.2.3" };
 
-/** Repeats a few kinds of request in random order, so that limits are reached. */
+/** Repeats a few kinds of request in random order, so that limits are reached. The user database may fail for a while. */
 export function generateRequests(random) {
   const kinds = Array.from({ length: 7 }, () => ({
     route: random.pick(...ROUTES, ...ROUTES, ...ROUTES, "missing"),
@@ -15,19 +17,30 @@ export function generateRequests(random) {
     noToken: random.maybe(0.3),
     vip: random.maybe(0.2),
     outcome: random.maybe(0.25, "400", "throw"),
+    cached: random.maybe(0.15, "200", "304"),
   }));
-  return Array.from({ length: 36 }, () => ({
+  const regular = { ...VALID_CLIENT, route: random.pick(...ROUTES) };
+  kinds.push(regular, { ...regular, cached: random.maybe(0.7, "200", "304") });
+  const outageStart = random.maybe(0.5, 0, 6, 12) ?? Infinity;
+  return Array.from({ length: 36 }, (_, index) => ({
     ...random.pick(...kinds),
+    outage: index >= outageStart && index < outageStart + 12 ? true : undefined,
     pause: random.maybe(0.06, "short", "short", "long"),
   }));
 }
 
-export function messageOf({ route = "a", method = "GET", user = "ada", address = "192.0.2.1", ...request }) {
+export function withDefaults(request) {
+  return { route: "a", method: "GET", user: "ada", address: "192.0.2.1", ...request };
+}
+
+export function messageOf({ route, method, user, address, ...request }) {
   const url = `/${route}`;
   const headers = { "x-forwarded-for": address, user, outcome: request.outcome ?? "200" };
   if (!request.wrongPassword) headers.password = "right";
   if (!request.noToken) headers.token = user;
   if (request.vip) headers.vip = "yes";
+  if (request.outage) headers.outage = "yes";
+  if (request.cached) headers.cached = request.cached;
   if (!method.endsWith("preflight")) return { method, url, headers };
   headers.origin = "http://shop.test";
   headers["access-control-request-method"] = "POST";
@@ -60,12 +73,20 @@ export function withFallback(key) {
   return (request) => key(request) ?? "none";
 }
 
-/** Returns whether the password is right, and if so sets `request.user`. */
-export function logIn(request, trace) {
+/** Sets `request.user` if the password is right. Returns whether the request may go on, if only as a guest. */
+export function logIn(request, trace, { optionalLogin = false }) {
   trace.push("login");
-  if (request.headers.password !== "right") return false;
+  if (request.headers.outage) throw new Error("the user database is down");
+  if (request.headers.password !== "right") return optionalLogin;
   request.user = request.headers.user;
   return true;
+}
+
+/** Returns the status of a cache hit, or `undefined` for a miss. */
+export function readCache(request, trace) {
+  if (request.headers.cached === undefined) return undefined;
+  trace.push("cache");
+  return Number(request.headers.cached);
 }
 
 /** The work of every route. Returns the status, or throws. */

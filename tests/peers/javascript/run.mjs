@@ -54,10 +54,12 @@ for (const name of names) {
   const count = seeds ?? defaultSeeds;
   let differing = 0;
   let denials = 0;
+  let accepted = 0;
   for (let seed = first; seed < first + count; seed++) {
     const scenario = scenarioOf(peer, seed);
     const result = await compare(peer, scenario);
     denials += result.denials;
+    accepted += result.accepted;
     if (result.difference === undefined) continue;
     differing += 1;
     if (differing > MAX_REPORTS) continue;
@@ -65,7 +67,8 @@ for (const name of names) {
     const { difference } = await compare(peer, smallest);
     console.log(`FAILED --first ${seed} --seeds 1 ${name}\n  ${JSON.stringify(smallest)}\n  ${difference}`);
   }
-  console.log(`${name}: ${count - differing} of ${count} applications agree, with ${denials} denials`);
+  const totals = `${denials} denials and ${accepted} accepted differences`;
+  console.log(`${name}: ${count - differing} of ${count} applications agree, with ${totals}`);
   if (count >= 10 && denials === 0) throw new Error(`${name} denied nothing, so the comparison proves nothing`);
   passed += count - differing;
   failed += differing;
