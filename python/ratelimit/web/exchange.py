@@ -181,9 +181,11 @@ class Exchange(Charges):
         await self.flush(can_wait)
 
     async def count_early_end(self, status: int, can_wait: bool) -> None:
-        """Counts a request that has not reached the limit which replaces its defaults. A denied one costs nothing."""
+        """Counts a request that the application has rejected before the limit which replaces its defaults."""
         replaced, self.replaced = self.replaced, ()
-        if self.denial is None:
+        # Valid clients get cache hits and server errors too, and must not be locked out by them.
+        is_rejection = 300 <= status <= 499 and status != 304
+        if is_rejection and self.denial is None:
             for default in replaced:
                 default.request.end(can_wait)
                 await default.limit._early_ends.count(default.limit._rule, default.request, default.preview, status)

@@ -124,17 +124,17 @@ class RateLimit(Attachable):
             The defaults still apply to requests outside this limit's `methods`, and while it is disabled or a dry run.
             A concurrency limit does not take this option from its `Limits` group, because it does not limit the rate.
 
-            A request can end before it reaches this limit, for example with a 401 from authentication. It is then
-            counted afterwards under the replaced default's policy, with the key `("unreached", route, key)` in the
-            default's limiter. Once that key is used up, the client's requests to the route are denied until permits
-            return, but no lockout starts. A process starts to deny them only once it has itself counted an early
-            response and found the key used up, so with several workers each can let one more through. In return, other
-            requests need no further store call. To lift the denial, reset that key. Allow for these keys in the
-            default's `max_identities`.
+            A request can end before it reaches this limit, for example with a 401 from authentication. If its status is
+            from 300 to 499, except 304, it is counted afterwards under the replaced default's policy, with the key
+            `("unreached", route, key)` in the default's limiter. Once that key is used up, the client's requests to the
+            route are denied until permits return, but no lockout starts. A process starts to deny them only once it has
+            itself counted an early response and found the key used up, so with several workers each can let one more
+            through. In return, other requests need no further store call. To lift the denial, reset that key. Allow for
+            these keys in the default's `max_identities`.
 
-            Every early response counts in this way, even one from a cache above this limit. The exceptions are statuses
-            that the default's `refund_if` selects, routes with `@exempt`, requests that the `skip` of either limit
-            selects, and CORS preflights.
+            The exceptions are statuses that the default's `refund_if` selects, routes with `@exempt`, requests that the
+            `skip` of either limit selects, and CORS preflights. Authentication that rejects with 200 or 5xx needs an
+            earlier limit, or `overridable=False` on the default.
         overridable (bool): Whether a route's `override_defaults` replaces this limit. `@exempt` always does. Defaults
             to True.
         store (str | Cluster | RedisThrough | SwapStore | Callable): The store that shares the counters between

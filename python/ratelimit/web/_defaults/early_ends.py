@@ -1,4 +1,4 @@
-"""Limits the requests that end, as in authentication, before they reach the limit that replaces a default.
+"""Limits the requests that are rejected, as by authentication, before the limit that replaces a default.
 
 They are counted afterwards in the default's limiter, under a key of their own. The process remembers which of those
 keys are used up, so that all other requests need no further call to the store.
@@ -26,10 +26,6 @@ WATCH_S = 3600
 NOT_COUNTED = (
     'not_counted: requests that end before the limit which replaces "{}" are not counted, because {}. Let that default '
     "find a key on every route, or write overridable=False"
-)
-SUCCESS_COUNTED = (
-    "not_attached: requests to {} succeed without reaching its limit, and a client has used up the default with them. "
-    "Move the limit outwards, give it methods, or give the default refund_if"
 )
 
 
@@ -78,10 +74,8 @@ class EarlyEnds:
             return
         # The request was served, so it counts even above the limit.
         charged = await call(check, "charge", request.can_wait)
-        if charged and charged.remaining >= check.cost:
-            return
-        if not await self._look_up(check, request) and status < 300:
-            report_once(SUCCESS_COUNTED.format(request.route().pattern))
+        if not charged or charged.remaining < check.cost:
+            await self._look_up(check, request)
 
     async def _look_up(self, check: Check, request: Request) -> Decision:
         """Returns whether a key has permits left, and remembers it if it has none."""

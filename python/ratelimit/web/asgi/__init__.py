@@ -243,7 +243,8 @@ class RateLimitMiddleware:
                 raise
             await exchange.flush(True)
             if exchange.is_finalized or not isinstance(raised, (RateLimited, RateLimitException)):
-                await exchange.count_early_end(500, True)
+                if exchange.replaced and (support := starlette_support()):
+                    await exchange.count_early_end(support.status_of(raised), True)
                 raise
             # Only here has the application ended before the last byte. Otherwise a background task may follow it.
             await arelease(exchange.leases)

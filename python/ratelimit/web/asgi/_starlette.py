@@ -66,6 +66,11 @@ def exception_app(raised: Exception, scope: Scope, wrapped: Any) -> ASGIApp | No
     return ExceptionMiddleware(fail, app.exception_handlers)
 
 
+def status_of(raised: Exception) -> int:
+    """Returns the status that an exception stands for. A handler outside the middleware may still respond with it."""
+    return raised.status_code if isinstance(raised, HTTPException) else 500
+
+
 def find_route(scope: Scope, wrapped: Any) -> Route | None:
     """Returns the route of a request, before or after routing; None if the application is not Starlette's."""
     top = scope.get("router") or application_of(scope, wrapped) or wrapped

@@ -1,8 +1,11 @@
-"""A request that ends before the limit which replaces a default still counts under the default's policy."""
+"""A request that is rejected before the limit which replaces a default still counts under the default's policy."""
 
+import functools
+import json
 import uuid
 from collections import Counter
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
+from pathlib import Path
 
 import fastapi
 import flask
@@ -10,19 +13,37 @@ import pytest
 from conftest import free_port
 from django.http import HttpResponse
 from django.urls import path
-from interfaces import call, django_site, passed, warns
+from interfaces import Broken, call, django_site, passed, warns
+from ninja import NinjaAPI
+from ninja.errors import HttpError
+from rest_framework.exceptions import APIException
 from rest_framework.views import APIView
+from starlette.applications import Starlette
+from starlette.middleware import Middleware
+from starlette.middleware.exceptions import ExceptionMiddleware
+from starlette.routing import Route
 
 from ratelimit import Concurrency
 from ratelimit.web import Limits, RateLimit, RateLimitMiddleware, exempt
 
 TOKEN = [("x-token", b"right")]
 PREFLIGHT = [("origin", b"https://app.example"), ("access-control-request-method", b"GET")]
+TABLE = json.loads((Path(__file__).parents[4] / "tests/web/early_ends.json").read_text("utf-8"))
+ROUTE_NAMES = ("api.a", "GET OPTIONS /a", "GET HEAD /a", "/a")
+authenticated = []
+
+
+def early_status(request):
+    """Authenticates a request. Returns the status with which it ends, or None if it may go on."""
+    authenticated.append(request.method)
+    if "x-fail" in request.headers:
+        raise Broken
+    return None if "x-token" in request.headers else int(request.headers.get("x-status", 403))
 
 
 def flask_app(default, own, in_blueprint=True):
     app, api = flask.Flask("app"), flask.Blueprint("api", "api")
-    api.before_request(lambda: None if "x-token" in flask.request.headers else ("", 403))
+    api.before_request(lambda: ("", status) if (status := early_status(flask.request)) else None)
     for name in ("a", "b", "free"):
         view = (lambda: "") if in_blueprint else own.flask(lambda: "")
         api.add_url_rule(f"/{name}", name, exempt(view) if name == "free" else view)
@@ -33,14 +54,15 @@ def flask_app(default, own, in_blueprint=True):
     return app
 
 
-def fastapi_app(default, own):
+def fastapi_app(default, own, in_router=False):
     async def authenticate(request: fastapi.Request):
         await request.body()
-        if "x-token" not in request.headers:
-            raise KeyError if "x-fail" in request.headers else fastapi.HTTPException(403)
+        if status := early_status(request):
+            raise fastapi.HTTPException(status)
 
-    app = fastapi.FastAPI(dependencies=[fastapi.Depends(authenticate)])
-    app.add_middleware(RateLimitMiddleware, limit=default)
+    defaults = [default.fastapi()] if in_router else []
+    app = fastapi.FastAPI(dependencies=[*defaults, fastapi.Depends(authenticate)])
+    app.add_middleware(RateLimitMiddleware, **({} if in_router else {"limit": default}))
     for name, view in {"a": lambda: "", "b": lambda: "", "free": exempt(lambda: "")}.items():
         app.add_api_route(f"/{name}", view, methods=["GET", "OPTIONS"], dependencies=[own.fastapi()])
     return app
@@ -52,8 +74,10 @@ def django_urls(own):
         authentication_classes = ()
 
         def check_permissions(self, request):
-            if "x-token" not in request.headers:
-                self.permission_denied(request)
+            if status := early_status(request):
+                error = APIException()
+                error.status_code = status
+                raise error
 
         def get(self, request):
             return HttpResponse()
@@ -61,17 +85,61 @@ def django_urls(own):
     return [path("a", Items.as_view()), path("b", Items.as_view()), path("free", exempt(Items.as_view()))]
 
 
-@pytest.fixture(params=["blueprint", "flask", "fastapi", "wsgi", "asgi"])
+def decorated_urls(own):
+    limited = own.django(lambda _: HttpResponse())
+
+    @functools.wraps(limited)
+    def view(request):
+        return HttpResponse(status=status) if (status := early_status(request)) else limited(request)
+
+    return [path("a", view)]
+
+
+def ninja_urls(own):
+    def authenticate(request):
+        if status := early_status(request):
+            raise HttpError(status, "")
+        return "ada"
+
+    api = NinjaAPI(auth=authenticate, urls_namespace=uuid.uuid4().hex)
+    api.get("/a")(own.django(lambda request: request.auth))
+    return [path("", api.urls)]
+
+
+def starlette_app(default, own):
+    """Its authentication raises through the default's middleware, to a handler outside."""
+
+    def authenticate(app):
+        async def middleware(scope, receive, send):
+            if status := early_status(fastapi.Request(scope)):
+                raise fastapi.HTTPException(status)
+            await app(scope, receive, send)
+
+        return middleware
+
+    route = Route("/a", lambda _: fastapi.Response(), middleware=[Middleware(RateLimitMiddleware, limit=own)])
+    layers = [Middleware(ExceptionMiddleware), Middleware(RateLimitMiddleware, limit=default), Middleware(authenticate)]
+    return Starlette(routes=[route], middleware=layers)
+
+
+DJANGO_URLS = {"wsgi": django_urls, "asgi": django_urls, "decorator": decorated_urls, "ninja": ninja_urls}
+WITH_ALL_ROUTES = ["blueprint", "flask", "fastapi", "wsgi", "asgi"]
+
+
+@pytest.fixture(params=WITH_ALL_ROUTES)
 def make(request):
     """Builds an application whose routes /a, /b and the exempt /free authenticate before their own limit."""
     with ExitStack() as sites:
 
         def build(default, own=None):
             own = own or RateLimit("sliding 6/hour", name="own", override_defaults=True)
-            if request.param in ("wsgi", "asgi"):
-                return sites.enter_context(django_site(request.param, django_urls(own), RATELIMIT=default))
-            if request.param == "fastapi":
-                return fastapi_app(default, own)
+            if urls := DJANGO_URLS.get(request.param):
+                server = "asgi" if request.param == "asgi" else "wsgi"
+                return sites.enter_context(django_site(server, urls(own), RATELIMIT=default))
+            if request.param in ("fastapi", "router"):
+                return fastapi_app(default, own, request.param == "router")
+            if request.param == "starlette":
+                return starlette_app(default, own)
             return flask_app(default, own, request.param == "blueprint")
 
         yield build
@@ -82,6 +150,46 @@ def guesses(app, url="/a", method="GET", **given):
     checked = statuses.count(403)
     assert statuses == [403] * checked + [429] * (8 - checked)
     return checked
+
+
+@pytest.mark.parametrize("make", [*WITH_ALL_ROUTES, "router", "starlette", "decorator", "ninja"], indirect=True)
+@pytest.mark.parametrize("row", TABLE["rows"], ids=lambda row: row["name"])
+def test_the_shared_table(make, row, manual_clock, caplog):
+    default = RateLimit(TABLE["default"], per_route=True, clock=manual_clock)
+    app = make(default)
+    with warns(caplog):
+        for step in row["steps"]:
+            authenticated.clear()
+            match step.split():
+                case ["end", status]:
+                    assert call(app, "/a", lines=[("x-status", status.encode())]).status == int(status)
+                case ["throw"]:
+                    # Starlette raises the error again after its 500.
+                    with suppress(Broken):
+                        assert call(app, "/a", lines=[("x-fail", b"yes")]).status == 500
+                case ["served"]:
+                    assert call(app, "/a", lines=TOKEN).status == 200
+                case ["denied"]:
+                    assert (call(app, "/a", lines=TOKEN).status, authenticated) == (429, [])
+                case ["wait", ms]:
+                    manual_clock.advance(int(ms))
+                case ["clear"]:
+                    default.limiter.clear()
+                case ["reset"]:
+                    for route in ROUTE_NAMES:
+                        default.limiter.reset(("unreached", route, "192.0.2.1"))
+                case _:
+                    pytest.fail(f"unknown step {step!r}")
+
+
+@pytest.mark.parametrize("make", ["flask", "fastapi", "wsgi"], indirect=True)
+def test_exempt_lifts_the_lockout_and_keeps_the_own_limit(make):
+    app = make(RateLimit("sliding 3/hour"))
+    assert (guesses(app, "/free"), passed(app, "/free", lines=TOKEN)) == (8, 6)
+
+
+def test_a_default_that_is_not_overridable_counts_any_status(make):
+    assert passed(make(RateLimit("sliding 3/hour", overridable=False)), "/a", lines=[("x-status", b"200")]) == 3
 
 
 @pytest.mark.parametrize("per_route", [False, True])
@@ -96,7 +204,7 @@ def test_the_key_is_denied_on_that_route_until_permits_return(make, per_route, m
         assert default.limiter.remaining("192.0.2.1") == 3
         manual_clock.advance(3_600_000)
         assert guesses(app) == 3
-        for route in ("api.a", "GET OPTIONS /a", "/a"):
+        for route in ROUTE_NAMES:
             default.limiter.reset(("unreached", route, "192.0.2.1"))
         assert guesses(app) == 3
 
@@ -153,13 +261,6 @@ def test_the_denial_of_another_limit_costs_nothing():
     assert guesses(app) == 3
 
 
-def test_an_exception_counts():
-    app = fastapi_app(RateLimit("sliding 3/hour"), RateLimit("9/day", name="own", override_defaults=True))
-    with pytest.raises(KeyError):
-        call(app, "/a", lines=[("x-fail", b"yes")])
-    assert guesses(app) == 2
-
-
 def test_after_the_first_early_end_the_key_is_read_ahead_of_the_request(caplog):
     own = RateLimit("9/day", name="own", override_defaults=True)
     by_body = fastapi_app(RateLimit("sliding 3/hour", key=lambda request: request.body()), own)
@@ -185,15 +286,15 @@ def test_the_own_skip_is_not_called_early_for_other_clients(make):
     assert (passed(app, "/a", lines=TOKEN, peer="192.0.2.2"), len(calls)) == (8, 8)
 
 
-def test_the_innermost_default_counts_and_successes_warn(caplog):
+def test_the_innermost_default_counts(caplog):
     app, api = flask.Flask("app"), flask.Blueprint("api", "api")
     RateLimit("sliding 2/hour").init_app(app)
     RateLimit("sliding 5/hour", name="api", override_defaults=True).init_app(api)
-    api.before_request(lambda: "cached")
+    api.before_request(lambda: ("", 403))
     api.route("/")(RateLimit("99/day", name="own", override_defaults=True).flask(lambda: ""))
     app.register_blueprint(api)
-    with warns(caplog, "not_attached"):
-        assert passed(app) == 5
+    with warns(caplog):
+        assert guesses(app, "/") == 5
 
 
 @pytest.mark.parametrize("kind", ["itself", "plan", "limit of a plan", "own option"])
