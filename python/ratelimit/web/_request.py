@@ -28,6 +28,18 @@ COOKIE = Header("cookie")
 CONTENT_LENGTH = Header("content-length")
 CONTENT_TYPE = Header("content-type")
 TRANSFER_ENCODING = Header("transfer-encoding")
+REAL_IP = Header("x-real-ip")
+FORWARDED = Header("forwarded")
+
+
+class ForwardingHeader(Header):
+    """The header in which proxies are expected to pass on the client's address."""
+
+    __slots__ = ("asgi_with_others",)
+
+    def __init__(self, name: str) -> None:
+        super().__init__(name)
+        self.asgi_with_others = frozenset((self.asgi, REAL_IP.asgi, FORWARDED.asgi))
 
 
 class Request(ABC):
@@ -52,6 +64,10 @@ class Request(ABC):
     @abstractmethod
     def lines(self, header: Header) -> list[bytes]:
         """Returns all values of a header, in order."""
+
+    @abstractmethod
+    def forwarding_lines(self, header: ForwardingHeader) -> list[bytes] | None:
+        """Like `lines`, but None if `X-Real-IP` and `Forwarded` are absent too. That saves two more searches."""
 
     @abstractmethod
     def given(self) -> Any:
@@ -121,6 +137,12 @@ class EnvironRequest(Request):
         value = self._environ.get(header.wsgi)
         return [] if value is None else [value.encode("latin-1", "backslashreplace")]
 
+    def forwarding_lines(self, header: ForwardingHeader) -> list[bytes] | None:
+        environ = self._environ
+        if header.wsgi in environ or REAL_IP.wsgi in environ or FORWARDED.wsgi in environ:
+            return self.lines(header)
+        return None
+
     def has_content_type(self) -> bool:
         # wsgiref, and so Django's `runserver`, reports this type for a request without one.
         is_wsgiref = self._environ.get("SERVER_SOFTWARE", "").startswith("WSGIServer/")
@@ -157,6 +179,17 @@ class ScopeRequest(Request):
         for name, value in self._scope["headers"]:
             if name == wanted:
                 lines.append(value)
+        return lines
+
+    def forwarding_lines(self, header: ForwardingHeader) -> list[bytes] | None:
+        wanted = header.asgi_with_others
+        lines: list[bytes] | None = None
+        for name, value in self._scope["headers"]:
+            if name in wanted:
+                if lines is None:
+                    lines = []
+                if name == header.asgi:
+                    lines.append(value)
         return lines
 
     def given(self) -> Any:

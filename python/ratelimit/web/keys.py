@@ -10,14 +10,15 @@ from .._ratelimit import _UNTRUSTED_FIELD, _Clients, _header_key, _missing_heade
 from .._right_call import is_function
 from .._store import is_async
 from ._function import Callback
-from ._report import report_once
-from ._request import Header, Request, request_of
+from ._report import report_once, reported
+from ._request import FORWARDED, REAL_IP, ForwardingHeader, Header, Request, request_of
 from ._workers import warn_of_spoofing
 
 TrustedProxies: TypeAlias = int | str | Iterable[str]
 """The number of proxies in front of the server, or their networks: `1`, `"10.0.0.0/8"`, or a list of networks."""
 
 BY_IP_OPTIONS = ("trusted_proxies", "forwarding_field", "ipv6_prefix")
+MISSING_HEADER = "missing_forwarding_field"
 UNKNOWN = "unknown"
 UNKNOWN_PEER = (
     "unknown_peer: the server does not say which address a request comes from, and all such requests share one limit. "
@@ -77,7 +78,7 @@ class ByIp(KeySource):
         self, trusted_proxies: TrustedProxies = 0, forwarding_field: str = "x-forwarded-for", ipv6_prefix: int = 64
     ) -> None:
         self._clients = clients(trusted_proxies, forwarding_field, ipv6_prefix)
-        self._header = Header(forwarding_field)
+        self._header = ForwardingHeader(forwarding_field)
         self._relies_on_peer = not (isinstance(trusted_proxies, int) and trusted_proxies > 0)
 
     @overload
@@ -105,7 +106,11 @@ class ByIp(KeySource):
         return (ByIp(**options) if options else self).find(request_of(request))
 
     def find(self, request: Request) -> str:
-        peer, lines = request.peer(), request.lines(self._header)
+        peer, lines = request.peer(), request.forwarding_lines(self._header)
+        if lines is None:
+            lines = []
+        elif not lines and MISSING_HEADER not in reported:
+            warn_of_other_header(request, self._header)
         key, is_untrusted = self._clients.key(peer, lines)
         if is_untrusted:
             report_once(_UNTRUSTED_FIELD)
@@ -114,6 +119,22 @@ class ByIp(KeySource):
         if key == UNKNOWN and not peer:
             report_once(UNKNOWN_PEER)
         return key
+
+
+def warn_of_other_header(request: Request, configured: Header) -> None:
+    """Warns of a forwarding header that is ignored. If it has the peer's address, the server has applied it already."""
+    peer = request.peer()
+    for header in (REAL_IP, FORWARDED):
+        lines = request.lines(header)
+        if lines and not (peer and any(as_bytes(peer) in line for line in lines)):
+            # One warning is enough, whichever headers it names.
+            reported.add(MISSING_HEADER)
+            report_once(
+                f"{MISSING_HEADER}: a request has {header.name} but no {configured.name}, so the key is the peer's "
+                f"address. Set forwarding_field to {header.name}, beside trusted_proxies, only if your proxy "
+                "overwrites that header"
+            )
+            return
 
 
 def clients(trusted_proxies: TrustedProxies, forwarding_field: str, ipv6_prefix: int) -> _Clients:

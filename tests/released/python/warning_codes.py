@@ -70,3 +70,6 @@ own_limit = fastapi.Depends(RateLimit("5/day", name="own", override_defaults=Tru
 routed.add_api_route("/", lambda: "hello", dependencies=[own_limit])
 asyncio.run(httpx.AsyncClient(transport=httpx.ASGITransport(routed)).get("http://localhost/"))
 expect_warning("not_counted")
+
+ratelimit.web.by_ip({"REMOTE_ADDR": "10.0.0.1", "HTTP_X_REAL_IP": "203.0.113.9"})
+expect_warning("missing_forwarding_field")
