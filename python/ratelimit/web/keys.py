@@ -10,6 +10,7 @@ from .._ratelimit import _UNTRUSTED_FIELD, _Clients, _header_key, _missing_heade
 from .._right_call import is_function
 from .._store import is_async
 from ._function import Callback
+from ._lazy import defer
 from ._report import report_once, reported
 from ._request import FORWARDED, REAL_IP, ForwardingHeader, Header, Request, request_of
 from ._workers import warn_of_spoofing
@@ -255,7 +256,7 @@ def by(
         >>> from ratelimit.web import RateLimit, by
         >>> by_user = RateLimit("100/minute", key=by(lambda request: request.headers.get("x-user")))
     """
-    return ByFunction(function)
+    return ByFunction(defer("key", function))
 
 
 class ByAll(KeySource):

@@ -11,6 +11,7 @@ from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import setting_changed
 from django.utils.module_loading import import_string
 
+from .._lazy import defer_options
 from .._report import report_once
 from ..group import Limits
 from ..limit import RateLimit, limit_of
@@ -93,7 +94,10 @@ def limit_of_settings() -> RateLimit | None:
 
 def with_imports(options: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the options with an object in place of each dotted path."""
-    return {name: imported(name, value) if name in IMPORTABLE else value for name, value in options.items()}
+    options = defer_options(options)
+    found = {name: imported(name, value) if name in IMPORTABLE else value for name, value in options.items()}
+    # A path can lead to a proxy too.
+    return defer_options(found)
 
 
 def imported(name: str, value: Any) -> Any:
