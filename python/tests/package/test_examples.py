@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 from conftest import PATIENCE_S
+from django.conf import settings
 
 import ratelimit
 from ratelimit import _ratelimit
@@ -63,6 +64,8 @@ def test_there_are_examples() -> None:
 
 
 FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+NEEDS_MORE = re.compile("import openai|from ninja")
+"""Only requirements-all.txt has these packages."""
 LISTED = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md"]
 ROOT = SOURCES.parents[1]
 PAGES = {
@@ -73,7 +76,7 @@ PAGES = {
 
 
 @pytest.mark.parametrize(
-    "page", [pytest.param(page, marks=pytest.mark.slow) if "import openai" in PAGES[page] else page for page in PAGES]
+    "page", [pytest.param(page, marks=pytest.mark.slow) if NEEDS_MORE.search(PAGES[page]) else page for page in PAGES]
 )
 def test_the_python_blocks_of_a_page_are_one_program_that_runs(
     page: str,
@@ -88,6 +91,9 @@ def test_the_python_blocks_of_a_page_are_one_program_that_runs(
     caplog.set_level("NOTSET", "ratelimit")
     program = re.sub("redis://localhost:6379", lambda _: request.getfixturevalue("redis").url, PAGES[page])
     program = re.sub(r"\.ready\((timeout=\d+)?\)", f".ready({PATIENCE_S})", program)
+    # Ninja reads the settings at import.
+    if "from ninja" in program and not settings.configured:
+        settings.configure()
     exec(compile(program, page, "exec"), {"__name__": "page"})
 
 

@@ -5,14 +5,17 @@ A `py` block uses the other library, and a `python` block uses ours. Each runs o
 
 import asyncio
 import re
+import uuid
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from django.core.cache import cache
 from django.http import HttpResponse
 from django.urls import path
 from interfaces import call, django_site, passed
+from ninja import NinjaAPI, Router, throttling
 from rest_framework.authentication import BaseAuthentication
 from rest_framework.views import APIView
 
@@ -27,8 +30,8 @@ before_and_after = pytest.mark.parametrize("fence", [BEFORE, AFTER], ids=["befor
 
 
 def run(title: str, fence: str = AFTER) -> dict[str, Any]:
-    """Returns the names that a section's block defines. Its minutes become days, so that no window ends in a test."""
-    [code] = re.findall(f"^```{fence}\n(.*?)^```$", SECTIONS[title], re.MULTILINE | re.DOTALL)
+    """Returns the names that a section's blocks define. Their minutes become days, so that no window ends in a test."""
+    code = "".join(re.findall(f"^```{fence}\n(.*?)^```$", SECTIONS[title], re.MULTILINE | re.DOTALL))
     names = {"__name__": "page"}
     exec(code.replace('/minute"', '/day"').replace('/m"', '/d"'), names)
     return names
@@ -80,6 +83,50 @@ def test_the_throttles_of_rest_framework(fence: str) -> None:
     with django_site("wsgi", [path("", View.as_view())], RATELIMIT_DEFAULTS=OWN_COUNTERS) as app:
         assert passed(app, times=101) == 100
         assert passed(app, times=1001, lines=[("x-user", b"ada")]) == 1000
+
+
+@before_and_after
+@pytest.mark.parametrize(
+    ("url", "has_token", "expected"),
+    [
+        ("/items/1", True, [200] * 20 + [429] * 2),
+        ("/items/invalid", True, [422] * 20 + [429] * 2),
+        ("/items/1", False, [401] * 22),
+        ("/public", False, [200] * 10 + [429] * 12),
+        ("/own", False, [200] * 20 + [429] * 2),
+        ("/router/async", False, [200] * 20 + [429] * 2),
+        ("/user", True, [200] * 3 + [429] * 19),
+    ],
+)
+def test_the_throttles_of_ninja(fence: str, url: str, has_token: bool, expected: list[int]) -> None:
+    names = vars(throttling) | run("Coming from REST framework or Django Ninja throttles")
+    rows = re.findall(r"^\| `(\w+RateThrottle\(.*)` \| `(.*)` \|$", PAGE, re.MULTILINE)
+    guests, auth = (eval(old if fence == BEFORE else new, names) for old, new in rows)
+    [key] = re.findall("whose `key` returns `(.*)`", PAGE)
+    by_user = type("ByUser", (names["Throttle"],), {"key": eval(f"lambda _, request: {key}", names)})
+    user = throttling.UserRateThrottle("3/h") if fence == BEFORE else by_user("sliding 3/h", "user")
+
+    def item(request: Any, number: int) -> int:
+        return number
+
+    async def greet(request: Any) -> str:
+        return "hello"
+
+    unique = uuid.uuid4().hex
+    api = NinjaAPI(urls_namespace=unique, auth=lambda request: request.headers.get("x-token"), throttle=[guests, auth])
+    api.get("/items/{number}")(item)
+    api.get("/public", auth=None)(lambda request: "")
+    api.get("/own", auth=None, throttle=auth)(lambda request: "")
+    api.get("/user", throttle=user)(lambda request: "")
+    router = Router(auth=None, throttle=auth)
+    router.get("/async")(greet)
+    api.add_router("/router", router)
+    cache.clear()
+    with django_site("wsgi", [path("", api.urls)], RATELIMIT_DEFAULTS={"prefix": unique}) as app:
+        responses = [call(app, url, lines=[("x-token", b"ada")] if has_token else []) for _ in expected]
+        assert [response.status for response in responses] == expected
+        assert all(int(dict(each.headers)["retry-after"]) > 3000 for each in responses if each.status == 429)
+        assert call(app, url, peer="192.0.2.2", lines=[("x-token", b"bob")]).status != 429
 
 
 @before_and_after

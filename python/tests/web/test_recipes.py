@@ -262,16 +262,12 @@ def test_escalating_lockouts(load: Load) -> None:
 
 
 def test_the_replacements_for_throttles(load: Load, caplog: pytest.LogCaptureFixture) -> None:
-    from ninja import NinjaAPI
-
-    page, api = load(MIGRATING), NinjaAPI(urls_namespace="recipe")
-    page.inline("api.add_decorator", api=api, user=page["anon"])
-    api.get("/ninja")(lambda request: {})
+    page = load(MIGRATING)
     throttles = [page["AnonThrottle"], page["UserThrottle"]]
     view = type("Api", (APIView,), {"get": staticmethod(hello), "throttle_classes": throttles})
-    with django_site("asgi", [path("drf", view.as_view()), path("", api.urls)], RATELIMIT_DEFAULTS={}) as app:
-        assert [passed(app, url, times=60) for url in ("/drf", "/ninja")] == [60, 40]
-        assert page["user"].limiter.remaining("192.0.2.1") == 940
+    with django_site("asgi", [path("drf", view.as_view())], RATELIMIT_DEFAULTS={}) as app:
+        assert passed(app, "/drf", times=101) == 100
+        assert page["user"].limiter.remaining("192.0.2.1") == 900
     assert "not_attached" not in caplog.text
 
 

@@ -132,6 +132,11 @@ def test_users_and_guests(site: Site) -> None:
     assert [call(app, **via_proxy("203.0.113.3", user)).status for user in (42, 43)] == [429, 200]
 
 
+def test_the_denied_requests_of_a_guest_count_for_its_address(site: Site) -> None:
+    assert passed(site.serve("per_address", "per_user"), times=25, **via_proxy("203.0.113.1")) == 20
+    assert site.page["per_address"].limiter.remaining("203.0.113.1") == 275
+
+
 def test_users_with_the_tokens_of_rest_framework(page: Page) -> None:
     class Tokens(BaseAuthentication):
         def authenticate(self, request: Any) -> Any:
