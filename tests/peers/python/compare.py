@@ -1,8 +1,9 @@
 """Runs one application with a peer and with our package, and finds the first difference."""
 
+import re
 import traceback
+from collections import Counter
 from collections.abc import Callable
-from functools import partial
 from itertools import islice
 from types import ModuleType
 from typing import NamedTuple
@@ -11,12 +12,10 @@ import accepted
 from counters import counters
 from description import Application, Request, show, simplifications
 from ratelimit.testing import clear_limits
-from traffic import Message, message_of, trace
+from traffic import Message, Outcome, Reply, message_of, trace
 
-
-class Outcome(NamedTuple):
-    status: int
-    steps: list[str]
+Traffic = dict[int, list[Request]]
+"""The requests of each client."""
 
 
 class Difference(NamedTuple):
@@ -24,30 +23,63 @@ class Difference(NamedTuple):
     details: str
 
 
-def outcome_of(send: Callable[[Message], int], app: Application, client: int, request: Request) -> Outcome:
-    trace.begin(request)
-    status = send(message_of(app, client, request))
-    if status == 500 and not (request.ending == "raise" and "view" in trace.steps):
+def outcome_of(send: Callable[[Message], Reply], app: Application, client: int, request: Request) -> Outcome:
+    trace.begin(app, request)
+    status, header = send(message_of(app, client, request))
+    if status == 500 and "error" not in trace.steps:
         # Two broken applications would agree.
         raise AssertionError(f"{show(request)} has failed with status 500")
-    return Outcome(status, trace.steps)
+    names = re.findall(r'"(\w+)[^"]*";', header)
+    return Outcome(status, trace.steps, trace.selected, names[-1] if status == 429 and names else None)
+
+
+def outcomes_of(site, traffic: Traffic) -> dict[int, list[Outcome]]:
+    counters.clear()
+    clear_limits(everything=True)
+    return {client: [outcome_of(site.send, site.app, client, each) for each in traffic[client]] for client in traffic}
 
 
 def first_difference(sites: ModuleType, app: Application) -> Difference | None:
-    requests = [(client, each) for client, visit in enumerate(app.visits) for each in visit.requests * visit.rounds]
-    counters.clear()
-    send_old = partial(accepted.send_with_free_denial, sites.Old(app))
-    expected = [outcome_of(send_old, app, client, request) for client, request in requests]
-    clear_limits(everything=True)
+    traffic = {client: list(visit.traffic()) for client, visit in enumerate(app.visits)}
+    peer = sites.Old(app)
+    expected = outcomes_of(peer, traffic)
     site = sites.New(app)
-    for index, (client, request) in enumerate(requests):
-        old, new = expected[index], outcome_of(site.send, app, client, request)
-        if old != new:
-            kind = "the responses differ"
-            if old.status != new.status and 429 in (old.status, new.status):
-                kind = "ours is looser" if old.status == 429 else "ours is stricter"
-            return Difference(kind, f"request {index + 1}, {show(request)}\n  peer: {old}\n  ours: {new}")
+    while traffic:
+        found = outcomes_of(site, traffic)
+        repeated = {}
+        for client, requests in traffic.items():
+            lockouts = find_lockouts(app, requests, expected[client], found[client])
+            for index in range(min(lockouts, default=len(requests))):
+                old, new = expected[client][index], found[client][index]
+                if old != new:
+                    details = f"visit {client + 1}, request {index + 1}, {show(requests[index])}"
+                    return Difference(kind_of(requests, old, new), f"{details}\n  peer: {old}\n  ours: {new}")
+            if lockouts:
+                # The peer has counted those requests, so the others are comparable only in a run without them.
+                repeated[client] = [each for index, each in enumerate(requests) if index not in lockouts]
+        traffic = repeated
+        expected = outcomes_of(peer, traffic)
     return compare_listing(site, app)
+
+
+def find_lockouts(app: Application, requests: list[Request], old: list[Outcome], new: list[Outcome]) -> list[int]:
+    """Returns the positions of a client's accepted denials. A valid client is never rejected, so it has none."""
+    rejections: Counter[str] = Counter()
+    lockouts = []
+    for index, request in enumerate(requests):
+        if accepted.is_lockout(app, old[index], new[index], rejections[request.route]):
+            lockouts.append(index)
+        elif "rejection" in old[index].steps:
+            rejections[request.route] += 1
+    return lockouts
+
+
+def kind_of(requests: list[Request], old: Outcome, new: Outcome) -> str:
+    if new.status == 429 and old.status < 400 and all(request.is_valid for request in requests):
+        return "we deny a valid client that the peer serves"
+    if old.status != new.status and 429 in (old.status, new.status):
+        return "ours is looser" if old.status == 429 else "ours is stricter"
+    return "the responses differ"
 
 
 def compare_listing(site, app: Application) -> Difference | None:

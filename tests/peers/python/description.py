@@ -6,6 +6,7 @@ from typing import Any
 
 NAMES = ("application", "default", "parent", "child", "common", "a1", "a2", "b1", "b2", "c1", "c2")
 """[equal rates] Each limit has a window of its own, by which it is recognized in a decision or inside the peer."""
+BAD_CREDENTIALS = ("wrong-password", "forbidden")
 
 
 def name_of_window(hours: int) -> str:
@@ -73,6 +74,8 @@ class Route:
     exempt: bool = False
     login: str = ""
     """The route authenticates "before" or "after" its limits."""
+    has_cache: bool = False
+    """A cache comes before its limits."""
     style: str = "function"
     has_alias: bool = False
     inside: str = ""
@@ -104,6 +107,14 @@ class Request:
     """Headers that the application looks for."""
     ending: str = "200"
     """The view's status, or "raise"."""
+    cached: int = 0
+    """The status with which a cache responds, if the request meets one."""
+    outage: str = ""
+    """The user database is down, so authentication ends with "503" or "raise"."""
+
+    @property
+    def is_valid(self) -> bool:
+        return not any(flag in BAD_CREDENTIALS for flag in self.flags)
 
 
 @dataclass(frozen=True)
@@ -112,6 +123,14 @@ class Visit:
 
     requests: tuple[Request, ...] = ()
     rounds: int = 1
+    outage: str = ""
+    outage_rounds: int = 1
+    """The outage ends after these rounds."""
+
+    def traffic(self) -> Iterator[Request]:
+        for index in range(self.rounds):
+            for request in self.requests:
+                yield replace(request, outage=self.outage) if index < self.outage_rounds else request
 
 
 @dataclass(frozen=True)
@@ -125,9 +144,12 @@ class Application:
     proxy: str = ""
     authenticates: str = ""
     """The whole application authenticates "before" or "after" the limiter."""
+    rejects_with: int | None = 401
+    """None if authentication is optional: a client with a wrong credential goes on as a guest."""
+    has_cache: bool = False
+    """A cache for all routes comes after the limiter."""
     error_handler: str = ""
     skips_internal: bool = False
-    counts_preflight: bool = False
     has_middleware: bool = True
     enabled: bool = True
     parent: Group = Group()

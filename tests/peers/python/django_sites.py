@@ -20,7 +20,7 @@ from django_ratelimit.decorators import ratelimit
 from ratelimit import RateLimited, testing
 from ratelimit.web import by_ip, decisions
 from ratelimit.web.django import limits
-from traffic import Message, ViewError, as_async, call_wsgi, last_forwarded, trace
+from traffic import Message, PlannedError, Reply, as_async, call_wsgi, last_forwarded, trace, user_of
 
 settings.configure(ALLOWED_HOSTS=["*"], USE_I18N=False, CACHES={"default": {"BACKEND": "counters.DjangoCache"}})
 django.setup()
@@ -30,26 +30,30 @@ django_ratelimit.core.time = SimpleNamespace(time=lambda: 0)
 
 def user_middleware(get_response):
     def middleware(request):
-        user = request.headers.get("user")
+        user = user_of(request)
         request.user = SimpleNamespace(pk=user, is_authenticated=user is not None)
         return get_response(request)
 
     return middleware
 
 
-def login_required(view):
-    """A decorator, and also a middleware."""
-
+def preceded_by(hook, view):
     @functools.wraps(view)
     def checked(request, **arguments):
-        return view(request, **arguments) if trace.authenticate(request) else HttpResponse(status=401)
+        status = hook()
+        return HttpResponse(status=status) if status else view(request, **arguments)
 
     return checked
 
 
+# Each is a decorator, and also a middleware.
+login_required = functools.partial(preceded_by, trace.authenticate)
+cached = functools.partial(preceded_by, trace.read_cache)
+
+
 class ErrorMiddleware(MiddlewareMixin):
     def process_exception(self, request, error):
-        if not isinstance(error, ViewError):
+        if not isinstance(error, PlannedError):
             return None
         trace.steps.append("error handler")
         return HttpResponse(status=500)
@@ -88,6 +92,8 @@ class Site:
         middleware = [f"{__name__}.user_middleware", *own_middleware]
         if app.authenticates:
             middleware.insert(1 if app.authenticates == "before" else len(middleware), f"{__name__}.login_required")
+        if app.has_cache:
+            middleware.append(f"{__name__}.cached")
         if app.error_handler == "everything":
             middleware.append(f"{__name__}.ErrorMiddleware")
         if Site.active_settings:
@@ -120,6 +126,8 @@ class Site:
             return handle(request, item)
 
         decorators = [each for limit in self.app.limits_of(route) for each in self.decorators(limit, route)]
+        if route.has_cache:
+            decorators.insert(0, cached)
         if route.login:
             decorators.insert(0 if route.login == "before" else len(decorators), login_required)
         view_class = type(route.name, (View,), {"get": method, "post": method})
@@ -133,7 +141,7 @@ class Site:
             view = decorator(view)
         return view
 
-    def send(self, message: Message) -> int:
+    def send(self, message: Message) -> Reply:
         return call_wsgi(self.handler, message)
 
 
@@ -156,7 +164,7 @@ class Old(Site):
     def rate(self, limit, index):
         def rate_of(group, request):
             policies = limit.policies("paying" in request.headers)
-            if not policies or accepted.is_free_preflight(self.app):
+            if not policies:
                 return None
             return "{}/{}h".format(*policies[index])
 
@@ -200,7 +208,8 @@ class New(Site):
             "store": "memory://",
             "key": self.client_ip,
             "enabled": app.enabled,
-            "count_preflight": app.counts_preflight,
+            "count_preflight": True,
+            "roll_back": False,
         }
         if app.error_handler == "denials":
             defaults["on_denied"] = f"{__name__}.denial_view"

@@ -11,26 +11,31 @@ from ratelimit.web import Limits, RateLimitMiddleware, by_ip, exempt
 from slowapi import _rate_limit_exceeded_handler
 from slowapi.errors import RateLimitExceeded
 from slowapi.util import get_remote_address
-from traffic import PROXY, Message, as_async, call_asgi, last_forwarded, trace
+from traffic import PROXY, Message, Reply, as_async, call_asgi, last_forwarded, trace, user_of
 from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
 
 def log_in(request: Request) -> None:
-    if not trace.authenticate(request):
-        raise HTTPException(401)
-    request.state.user = request.headers.get("user")
+    if status := trace.authenticate():
+        raise HTTPException(status)
+    request.state.user = user_of(request)
 
 
 async def authenticate(request: Request) -> None:
     log_in(request)
 
 
-def authentication_middleware(app):
+async def read_cache(request: Request) -> None:
+    if status := trace.read_cache():
+        raise HTTPException(status)
+
+
+def as_middleware(app, dependency):
     async def middleware(scope, receive, send):
         try:
-            log_in(Request(scope))
-        except HTTPException:
-            await Response(status_code=401)(scope, receive, send)
+            await dependency(Request(scope))
+        except HTTPException as error:
+            await Response(status_code=error.status_code)(scope, receive, send)
         else:
             await app(scope, receive, send)
 
@@ -59,11 +64,13 @@ class Site:
         if app.error_handler == "everything":
             self.api.add_exception_handler(Exception, handle_error)
         # The middleware that is added last runs first.
+        if app.has_cache:
+            self.api.add_middleware(as_middleware, read_cache)
         if app.authenticates == "after":
-            self.api.add_middleware(authentication_middleware)
+            self.api.add_middleware(as_middleware, authenticate)
         self.install()
         if app.authenticates == "before":
-            self.api.add_middleware(authentication_middleware)
+            self.api.add_middleware(as_middleware, authenticate)
         if app.proxy == "resolved":
             self.api.add_middleware(ProxyHeadersMiddleware, trusted_hosts=PROXY)
 
@@ -97,12 +104,14 @@ class Site:
         view = handle if route.style == "sync" else handle_async
         view.__name__ = f"{route.name}_{methods[0].lower()}"
         view, dependencies = self.limit_route(route, view, methods)
+        if route.has_cache:
+            dependencies = [Depends(read_cache), *dependencies]
         if route.login == "before":
             dependencies = [Depends(authenticate), *dependencies]
         for segment in route.segments:
             owner.add_api_route(f"/{segment}/{{item}}", view, methods=methods, dependencies=dependencies)
 
-    def send(self, message: Message) -> int:
+    def send(self, message: Message) -> Reply:
         return call_asgi(self.api, message)
 
 
@@ -166,7 +175,7 @@ class New(Site):
     def install(self):
         app = self.app
         self.limits = Limits(
-            key=self.key(app.key), per_route=True, store="memory://", count_preflight=app.counts_preflight
+            key=self.key(app.key), per_route=True, store="memory://", count_preflight=True, roll_back=False
         )
         self.limits.enabled = app.enabled
         self.default = self.limits.limit(app.default.new_rate(), name="default") if app.default else None
@@ -207,7 +216,8 @@ class New(Site):
     def limit_route(self, route, view, methods):
         if route.exempt:
             return exempt(view), []
-        limits = self.app.limits_of(route)
+        bottom_up = reversed(self.app.limits_of(route))
+        limits = sorted(bottom_up, key=lambda limit: bool(limit.function))
         dependencies = [self.limit(limit).fastapi() for limit in limits]
         keeps_defaults = limits and all(limit.keeps_defaults for limit in limits)
         if self.default and keeps_defaults and not self.app.has_middleware:

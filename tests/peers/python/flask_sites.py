@@ -11,23 +11,32 @@ from flask_limiter import ExemptionScope
 from flask_limiter.util import get_remote_address
 from ratelimit import testing
 from ratelimit.web import Limits, by_ip, exempt
-from traffic import Message, call_wsgi, last_forwarded, trace
+from traffic import Message, Reply, call_wsgi, last_forwarded, trace, user_of
 from werkzeug.middleware.proxy_fix import ProxyFix
 
 
 def authenticate():
-    if not trace.authenticate(request):
-        return "", 401
-    g.user = request.headers.get("user")
+    if status := trace.authenticate():
+        return "", status
+    g.user = user_of(request)
     return None
 
 
-def login_required(view):
+def read_cache():
+    status = trace.read_cache()
+    return ("", status) if status else None
+
+
+def preceded_by(hook, view):
     @functools.wraps(view)
     def checked(**arguments):
-        return authenticate() or current_app.ensure_sync(view)(**arguments)
+        return hook() or current_app.ensure_sync(view)(**arguments)
 
     return checked
+
+
+login_required = functools.partial(preceded_by, authenticate)
+cached = functools.partial(preceded_by, read_cache)
 
 
 def is_staff():
@@ -79,6 +88,8 @@ class Site:
         self.install()
         if app.authenticates == "after":
             self.flask.before_request(authenticate)
+        if app.has_cache:
+            self.flask.before_request(read_cache)
 
         self.limit = functools.cache(self.create_limit)
         parent, child = self.blueprint("parent"), self.blueprint("child")
@@ -109,6 +120,8 @@ class Site:
             return handle(item=item)
 
         decorators = self.decorators(route)
+        if route.has_cache:
+            decorators.insert(0, cached)
         if route.login:
             decorators.insert(0 if route.login == "before" else len(decorators), login_required)
         if route.style == "class":
@@ -120,7 +133,7 @@ class Site:
             view = decorator(view)
         return view
 
-    def send(self, message: Message) -> int:
+    def send(self, message: Message) -> Reply:
         return call_wsgi(self.flask, message)
 
 
@@ -133,7 +146,6 @@ class Old(Site):
             application_limits=[app.overall.old_rate()] if app.overall else [],
             storage_uri="counters://",
         )
-        self.limiter.request_filter(lambda: accepted.is_free_preflight(app))
         if app.skips_internal:
             self.limiter.request_filter(is_internal)
         self.limiter.init_app(self.flask)
@@ -196,7 +208,8 @@ class New(Site):
             per_route=True,
             override_defaults=True,
             skip=is_internal if app.skips_internal else None,
-            count_preflight=app.counts_preflight,
+            count_preflight=True,
+            roll_back=False,
         )
         if app.default:
             self.flask.config["RATELIMIT_DEFAULT"] = app.default.new_rate()
@@ -249,7 +262,7 @@ class New(Site):
     def decorators(self, route):
         if route.exempt:
             return [] if has_blueprint_limit(self.app, route) else [exempt]
-        decorators = [self.limit(limit).flask for limit in self.app.limits_of(route)]
+        decorators = [self.limit(limit).flask for limit in reversed(self.app.limits_of(route))]
         if route.groups == ("parent",) and self.app.parent.exempt == "alone":
             return [exempt, *decorators]
         return decorators

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from description import Application, Group, Limit, Request, Route, Visit
+from description import BAD_CREDENTIALS, Application, Group, Limit, Request, Route, Visit
 
 FLAGS = {"wrong-password": 0.3, "forbidden": 0.25, "staff": 0.15, "internal": 0.12, "paying": 0.25, "anonymous": 0.2}
 KEYS = ("user_or_ip", "token_or_none", "token_or_empty")
@@ -36,14 +36,21 @@ def request(dice: Dice) -> Request:
         other_address=dice.chance(0.25),
         flags=tuple(flag for flag, probability in FLAGS.items() if dice.chance(probability)),
         ending=dice.maybe(0.25, "400", "401", "raise", otherwise="200"),
+        cached=dice.maybe(0.3, 200, 304, otherwise=0),
     )
+
+
+def with_valid_credentials(request: Request) -> Request:
+    return replace(request, flags=tuple(flag for flag in request.flags if flag not in BAD_CREDENTIALS))
 
 
 def visit(dice: Dice) -> Visit:
     first, second = request(dice), request(dice)
     if dice.chance(0.5):
         second = replace(second, route=first.route)
-    return Visit((first, second), rounds=5)
+    if dice.chance(0.2):
+        first, second = with_valid_credentials(first), with_valid_credentials(second)
+    return Visit((first, second), rounds=5, outage=dice.maybe(0.25, "503", "raise"), outage_rounds=dice.randint(1, 4))
 
 
 def plain_limit(dice: Dice, name: str) -> Limit:
@@ -59,6 +66,7 @@ def route(dice: Dice, name: str, make_limit: MakeLimit, styles: tuple[str, ...])
         has_common=dice.chance(0.5),
         exempt=dice.chance(0.12),
         login=dice.maybe(0.35, "before", "before", "after"),
+        has_cache=dice.chance(0.2),
         style=dice.maybe(0.4, *styles, otherwise="function"),
         has_alias=dice.chance(0.15),
     )
@@ -74,7 +82,8 @@ def application(dice: Dice, make_limit: MakeLimit, styles: tuple[str, ...]) -> A
         proxy=dice.maybe(0.3, "resolved", "x-forwarded-for"),
         authenticates=dice.maybe(0.25, "before", "after", "after"),
         error_handler=dice.maybe(0.4, "denials", "everything"),
-        counts_preflight=dice.chance(0.25),
+        rejects_with=dice.maybe(0.45, None, None, 302, otherwise=401),
+        has_cache=dice.chance(0.2),
         enabled=dice.chance(0.98),
         routes=tuple(route(dice, name, make_limit, styles) for name in "abc"),
         visits=tuple(visit(dice) for _ in range(6)),
