@@ -1,7 +1,8 @@
 // The plugin with `max` or `timeWindow`, which follows the rules of @fastify/rate-limit.
+import { Limiter } from "../internal.js";
 import { COMPATIBLE_NAMES, replacementOf } from "./compatible.js";
 import { type Attached, type Hook, hookOf, type LimitHook } from "./fastify-hook.js";
-import { withLimit, withOptions } from "./fastify-options.js";
+import { isPolicyString, withLimit, withOptions } from "./fastify-options.js";
 import { LIMITED, limitRoutes, type Route, type Scope, WINDOWED } from "./fastify-routes.js";
 import {
   type FastifyLimit,
@@ -21,7 +22,6 @@ const SUPPORTED = [...NAMES, ...COMPATIBLE_NAMES, "max", "timeWindow", "hook", "
 const OF_REGISTER = ["prefix", "logLevel", "logSerializers"];
 
 // What a route inherits, beside the store.
-const OF_THE_WINDOW = ["max", "timeWindow"];
 const OF_THE_KEY = ["key", "keyGenerator", "ipv6Subnet"];
 const OF_THE_LIMITER = ["lockoutMs", "maxIdentities", "clock"];
 const OF_EVERY_LIMIT = [
@@ -40,7 +40,9 @@ export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn):
   checkTypes(given, "boolean", "global");
   const { global: isGlobal = true, ...options } = given;
   warnOfUnsupported(options, warn);
-  const plugin: WindowedLimit = { max: 1000, timeWindow: 60_000, hook: "onRequest", ...pick(options, SUPPORTED) };
+  // Beside "100/hour", a default window would silently make a route's `max: 5` mean five a minute.
+  const timeWindow = isPolicyString(options.max) ? undefined : 60_000;
+  const plugin: WindowedLimit = { max: 1000, timeWindow, hook: "onRequest", ...pick(options, SUPPORTED) };
   // `store: process.env.REDIS_URL` may be undefined, and the store's options are valid beside it.
   if ("store" in options) Object.assign(plugin, { store: options.store });
   const depth = (app[WINDOWED] ?? 0) + 1;
@@ -48,7 +50,8 @@ export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn):
   const defaults = { ...app[LIMITED], ...plugin };
   const globalName = `global${depth > 1 ? `-${depth}` : ""}${app.prefix}`;
   const hasLimit = isGlobal && isWindowUsable(plugin, warn);
-  const globalHook = hasLimit ? hookOf(sharingMissingKeys(plugin), app, defaults, globalName) : undefined;
+  const globalLimit = { ...plugin, ...windowOf(plugin) };
+  const globalHook = hasLimit ? hookOf(sharingMissingKeys(globalLimit), app, defaults, globalName) : undefined;
 
   function hooksOf({ own, scope, name }: Route): Hook[] {
     if (own === undefined || own === null) return globalHook ? [globalHook] : [];
@@ -73,7 +76,8 @@ export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn):
 /** Warns of a form that only the other plugin takes. Released versions start with it, and give the same code. */
 function isWindowUsable({ max, timeWindow }: WindowedLimit, warn: Warn): boolean {
   try {
-    withLimit({ max, timeWindow });
+    if (isPolicyString(max)) new Limiter(max);
+    else withLimit({ max, timeWindow });
     return true;
   } catch (error) {
     warn("missing_limit", `routes without their own limit are not limited: ${(error as Error).message}`);
@@ -96,14 +100,19 @@ function pick(options: object, names: readonly string[] = Object.keys(options)):
   );
 }
 
-function merged(plugin: WindowedLimit, route: Partial<FastifyLimit>): FastifyOptions {
+/** Returns what a limit inherits of `max` and `timeWindow`. Only a count needs the window. */
+function windowOf(plugin: WindowedLimit, ownMax?: unknown): Pick<WindowedLimit, "max" | "timeWindow"> {
+  return { max: plugin.max, timeWindow: isPolicyString(ownMax ?? plugin.max) ? undefined : plugin.timeWindow };
+}
+
+function merged(plugin: WindowedLimit, route: Partial<FastifyLimit> & Pick<WindowedLimit, "max">): FastifyOptions {
   const names = [...OF_EVERY_LIMIT];
-  if (route.limit === undefined && !("windowMs" in route)) names.push(...OF_THE_WINDOW);
+  const window = route.limit === undefined && !("windowMs" in route) ? windowOf(plugin, route.max) : {};
   // A plan function may return a limiter too.
   if (!isLimiter(route.limit) && typeof route.limit !== "function") names.push(...OF_THE_LIMITER);
   // A route's `ipv6Subnet` applies only to the default key, so it does not replace the plugin's.
   if (route.key === undefined && route.keyGenerator === undefined) names.push(...OF_THE_KEY);
-  return { ...route, ...pick(plugin, names), ...pick(route) };
+  return { ...route, ...window, ...pick(plugin, names), ...pick(route) };
 }
 
 /** Gives requests without a key the empty one, unless `onMissingKey` says what to do with them. */

@@ -6,7 +6,7 @@ import { wrongType } from "../internal.js";
 import { admit, hasStarted } from "./admit.js";
 import { type AttachedLimit, attach } from "./attach.js";
 import { type Charges, chargesOf } from "./charges.js";
-import { isWindowed, withLimit, withOptions } from "./fastify-options.js";
+import { isPolicyString, isWindowed, withLimit, withOptions } from "./fastify-options.js";
 import { type FastifyOptions, HOOKS, type HookName, type RouteDefaults } from "./fastify-types.js";
 import { watchOf } from "./leases.js";
 import type { Denial } from "./limit.js";
@@ -15,7 +15,7 @@ import { checkTrust, errorOf, node, routeName, unlessResponded } from "./node.js
 import { inherited } from "./options.js";
 import { andThen, isPromise, type Platform } from "./platform.js";
 import { notePassed } from "./settle-by-name.js";
-import { noResponse, type Warn } from "./warnings.js";
+import { ignored, noResponse, type Warn } from "./warnings.js";
 
 const fastify: Platform<FastifyRequest, FastifyReply> = {
   hasAddress: true,
@@ -61,6 +61,13 @@ export function hookOf(given: unknown, scope: FastifyInstance, defaults: RouteDe
   if (!HOOKS.includes(name)) wrongType("hook", name, `one of ${HOOKS.join(", ")}`);
   // All scopes of an application have the same server.
   const limit: Attached = attach(fastify, [own, options], inherited(defaults, route), namedLimitsOf(scope.server));
+  if (isWindowed(given) && isPolicyString(given.max) && given.timeWindow !== undefined) {
+    ignored(
+      limit.warn,
+      "timeWindow",
+      `max is "${given.max}", which has its own window. Write a number, or leave it out`,
+    );
+  }
   limitedServers.add(scope.server);
   mayHaveLeases ||= typeof limit.source === "function" || "leaseGate" in limit.source;
 

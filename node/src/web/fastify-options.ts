@@ -1,7 +1,8 @@
 // The form in which @fastify/rate-limit configures a limit.
-import { wrongType } from "../internal.js";
-import { isCompatible, separated } from "./compatible.js";
+import { misuse, wrongType } from "../internal.js";
+import { isCompatible, separated, UNLIMITED } from "./compatible.js";
 import type { FastifyLimit } from "./fastify-types.js";
+import { andThen } from "./platform.js";
 
 interface Windowed {
   readonly max?: unknown;
@@ -23,12 +24,29 @@ export function isWindowed(given: unknown): given is Windowed {
   return isCompatible(given) && given.limit === undefined && ("max" in given || "timeWindow" in given);
 }
 
-/** Replaces `max` and `timeWindow` with a fixed window as `limit`. */
+/** Returns whether `max`, or its result, has its own window. A numeric string, as from the environment, is a count. */
+export function isPolicyString(max: unknown): max is string {
+  return typeof max === "string" && /\d/.test(max) && Number.isNaN(Number(max));
+}
+
+/** Replaces `max` and `timeWindow` with `limit`. A count becomes a fixed window. */
 export function withLimit({ max, timeWindow, ...options }: Windowed): object {
+  if (isPolicyString(max)) return { ...options, limit: max };
   // There, a function's second argument is the key. Here the limit is chosen before the key is known.
-  const isCount = typeof max === "function" ? max.length < 2 : max === Infinity || /^\d+$/.test(String(max));
-  if (!isCount) wrongType("max", max, "a number of requests, or a function of only the request");
+  const isValid = typeof max === "function" ? max.length < 2 : max === Infinity || /^\d+$/.test(String(max));
+  if (!isValid) wrongType("max", max, "a number of requests, a policy string, or a function of only the request");
+  if (typeof max === "function" && timeWindow === undefined) {
+    return { ...options, limit: (request: unknown) => andThen(max(request), planWithoutWindow) };
+  }
   return { ...options, ...separated({ max, windowMs: windowMsOf(timeWindow) }) };
+}
+
+function planWithoutWindow(result: unknown): unknown {
+  if (result === Infinity) return UNLIMITED;
+  if (typeof result === "number") {
+    misuse("timeWindow", `max returned ${result}, but timeWindow is missing. Set it, or return "${result}/minute"`);
+  }
+  return result;
 }
 
 function windowMsOf(timeWindow: unknown): number {

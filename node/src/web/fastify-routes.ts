@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
 import { addHook, type Done, expectUnlimitedRoutes, type Hook, handlerOf, hasLimit, watched } from "./fastify-hook.js";
-import { isWindowed } from "./fastify-options.js";
+import { isPolicyString, isWindowed } from "./fastify-options.js";
 import { type FastifyOptions, HOOKS } from "./fastify-types.js";
 import { routeName } from "./node.js";
 import type { Warn } from "./warnings.js";
@@ -27,7 +27,8 @@ export interface Route {
 type HooksOf = (route: Route) => Hook[];
 
 function isForOtherPlugin({ own, scope }: Route): boolean {
-  return isWindowed(own) && scope.hasPlugin("@fastify/rate-limit");
+  // The other plugin would read a policy string as its default of 1,000.
+  return isWindowed(own) && !isPolicyString(own.max) && scope.hasPlugin("@fastify/rate-limit");
 }
 
 export function warnOfMisplacedLimits(app: FastifyInstance, warn: Warn): void {

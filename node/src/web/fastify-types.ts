@@ -42,13 +42,16 @@ export interface FastifyLimit extends FastifyOptions {
 }
 
 /**
- * A fixed window in the form of `@fastify/rate-limit`. A route needs both `max` and `timeWindow`, unless the plugin has
- * this form too. If `@fastify/rate-limit` is also registered, it enforces such routes.
+ * A limit in the form of `@fastify/rate-limit`. A route inherits `max` and `timeWindow` if the plugin has this form too.
+ * If `@fastify/rate-limit` is also registered, it enforces such routes, unless `max` itself is a policy string.
  */
 export interface WindowedLimit extends FastifyOptions {
-  /** Requests per window, or a function that returns that number for each request. */
-  readonly max?: number | ((request: FastifyRequest) => MaybePromise<number>) | undefined;
-  /** The window length in milliseconds, or a string such as `"1 minute"`. */
+  /**
+   * Requests per `timeWindow`, a policy string such as `"sliding 100/minute"`, or a function that returns either for
+   * each request. `Infinity` means no limit.
+   */
+  readonly max?: number | string | ((request: FastifyRequest) => MaybePromise<number | string>) | undefined;
+  /** The fixed window of a numeric `max`, in milliseconds or as a string such as `"1 minute"`. */
   readonly timeWindow?: number | string | undefined;
   /** Omit it: `max` and `timeWindow` replace it. */
   readonly limit?: undefined;
@@ -65,7 +68,10 @@ export type RouteDefaults = Defaults & Pick<FastifyOptions, "hook">;
 
 /** Options of the Fastify plugin. Without `limit`, `max` or `timeWindow`, only routes with their own `config.rateLimit` are limited. */
 export type PluginOptions =
-  | FastifyLimit
+  | (FastifyLimit & {
+      /** Accepted for compatibility with `@fastify/rate-limit`: a `limit` always applies to the whole scope. */
+      readonly global?: true | undefined;
+    })
   | WindowedPlugin
   | (RouteDefaults & {
       /** Omit it to limit only the routes that configure their own limit. */

@@ -1,5 +1,7 @@
-import type { FastifyInstance } from "fastify";
-import { misuse } from "../internal.js";
+import type {
+  ContextConfigDefault, FastifyInstance, FastifySchema, RouteGenericInterface, RouteHandlerMethod, RouteShorthandOptions,
+} from "fastify";
+import { misuse, wrongType } from "../internal.js";
 import { measurable } from "./attach.js";
 import { registerWindowed } from "./fastify-compatible.js";
 import { type Attached, type Done, type Hook, addHook, hookOf } from "./fastify-hook.js";
@@ -19,6 +21,18 @@ declare module "fastify" {
   interface FastifyContextConfig {
     /** This route's own limit. It adds to the plugin's `limit`, and replaces its `max`. `false` exempts the route from all limits. */
     rateLimit?: FastifyLimit | WindowedLimit | string | false;
+  }
+
+  interface FastifyInstance<RawServer, RawRequest, RawReply, Logger, TypeProvider> {
+    /** Sets the not-found handler with a limit in `config.rateLimit`. Fastify reads `config`, but its types omit it. */
+    setNotFoundHandler<RouteGeneric extends RouteGenericInterface = RouteGenericInterface>(
+      options: { config: FastifyContextConfig } & Pick<
+        RouteShorthandOptions<RawServer, RawRequest, RawReply, RouteGeneric>, "preValidation" | "preHandler"
+      >,
+      handler: RouteHandlerMethod<
+        RawServer, RawRequest, RawReply, RouteGeneric, ContextConfigDefault, FastifySchema, TypeProvider, Logger
+      >,
+    ): FastifyInstance<RawServer, RawRequest, RawReply, Logger, TypeProvider>;
   }
 }
 
@@ -47,11 +61,13 @@ function ownHooks({ own, scope, name }: Route, warn: Warn): Hook[] {
   return [hook];
 }
 
-function register(app: Scope, options: Partial<FastifyLimit>): void {
+function register(app: Scope, options: Partial<FastifyLimit> & { readonly global?: unknown }): void {
   const warn = options.enabled === false ? () => {} : warnOnce();
   const unused = Object.keys(options).filter((name) => !WITHOUT_LIMIT.includes(name));
   if (options.limit !== undefined) {
-    const hook = hookOf(options, app);
+    const { global: isGlobal = true, ...limit } = options;
+    if (isGlobal !== true) wrongType("global", isGlobal, "true beside limit. To limit only some routes, write max for limit");
+    const hook = hookOf(limit, app);
     addToMetrics(app, hook.limit);
     addHook(app, hook);
   } else if (isWindowed(options as unknown)) {

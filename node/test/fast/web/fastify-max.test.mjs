@@ -1,0 +1,65 @@
+// A policy string as the `max` of the Fastify plugin, and `global` beside `limit`.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import oldPlugin from "@fastify/rate-limit";
+import Fastify from "fastify";
+import { rateLimit } from "ratelimit-rs/fastify";
+import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
+
+async function respond(plugin, own, app = Fastify()) {
+  await app.register(rateLimit, plugin);
+  return app.get("/", { config: { rateLimit: own } }, async () => "hello").inject("/");
+}
+
+const policyOf = async (...given) => (await respond(...given)).headers["ratelimit-policy"];
+const HOURLY = "sliding 4/hour";
+const SHOWN = '"default";q=4;w=3600';
+
+for (const [form, max] of Object.entries({ string: HOURLY, function: () => HOURLY, async: async () => HOURLY })) {
+  test(`max gives the policy of the plugin or of a route: ${form}`, async () => {
+    for (const [plugin, own] of [
+      [{ max }, undefined],
+      [{ max, timeWindow: 1000 }, undefined],
+      [{ max, timeWindow: 1000, global: false }, {}],
+      [{ max: 9 }, { max }],
+      [{ max: "9/minute" }, { max }],
+      [{}, { max }],
+    ]) {
+      assert.equal(await policyOf(plugin, own), SHOWN, JSON.stringify([plugin, own]));
+    }
+    assert.doesNotMatch(JSON.stringify(warnings), /ignored_option|missing_limit/);
+  });
+}
+
+test("beside a policy string, a count has no default window", async () => {
+  assert.equal(await policyOf({ max: "9/minute", timeWindow: "1 hour" }, { max: 4 }), SHOWN);
+  await assert.rejects(respond({ max: HOURLY }, { max: 2 }), /timeWindow is undefined/);
+  assert.match(
+    (await respond({ max: HOURLY }, { max: () => 2 })).json().message,
+    /returned 2, but timeWindow is missing/,
+  );
+  assert.equal((await respond({ max: "0/hour" }, { max: () => Infinity })).statusCode, 200);
+});
+
+test("a route's timeWindow beside a policy string warns", async () => {
+  for (const own of [{ timeWindow: 1000 }, { max: HOURLY, timeWindow: 1000 }]) {
+    assert.equal(await policyOf({ max: HOURLY }, own), SHOWN);
+    expectWarnings(/timeWindow has no effect: max is "sliding 4\/hour"/);
+  }
+});
+
+test("an invalid policy string is an error on a route, and a warning on the plugin", async () => {
+  await assert.rejects(respond({}, { max: "4/huor" }), /expected a number or a unit/);
+  assert.equal((await respond({ max: "4/huor" })).statusCode, 200);
+  expectWarnings(/^missing_limit: .*expected a number or a unit/);
+});
+
+test("a policy string is not left to @fastify/rate-limit", async () => {
+  assert.equal(await policyOf({}, { max: HOURLY }, await Fastify().register(oldPlugin)), SHOWN);
+});
+
+test("beside limit, global can only be true", async () => {
+  assert.equal(await policyOf({ limit: () => HOURLY, global: true }), SHOWN);
+  await assert.rejects(respond({ limit: HOURLY, global: false }), /global is false.*write max/);
+  expectWarnings();
+});
