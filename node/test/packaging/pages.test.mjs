@@ -99,6 +99,21 @@ test("strict TypeScript accepts the pacing guide", () => {
   compile("pacing.mts", programOf(blocksOf(readFileSync(join(root, "docs/guides/pacing.md"), "utf8"))));
 });
 
+test("strict TypeScript accepts the migration from the Fastify plugin", () => {
+  const guide = readFileSync(join(root, "docs/guides/migrating-javascript.md"), "utf8");
+  const section = guide.split(/^## /m).find((text) => text.startsWith("Coming from the Fastify plugin"));
+  compile("fastify.mts", `${programOf(blocksOf(section))}
+    import type { FastifyContextConfig } from "fastify";
+    import type { Decision, PluginOptions } from "ratelimit-rs/fastify";
+    const plugin: PluginOptions = { limit: "1/s", global: true, onDenied: (_, __, decision: Decision) => decision.limit };
+    const route: FastifyContextConfig["rateLimit"] = { max: 1, timeWindow: 1000 };
+    app.setNotFoundHandler({ config: { rateLimit: route }, preHandler: async (request) => request.ip }, (request) => request.ip);
+    app.setNotFoundHandler({ preHandler: async () => {} }, (request) => request.ip).setNotFoundHandler((request) => request.ip);
+    // @ts-expect-error a number is no limit
+    app.setNotFoundHandler({ config: { rateLimit: 3 } }, () => "");
+  `);
+});
+
 /** Checks the types of a program that uses these frameworks. */
 function compile(name, text) {
   const file = join(folder, name);
