@@ -61,7 +61,7 @@ function row(words, check) {
   untested.delete(found);
   for (const isOurs of [false, true]) {
     test(`${words}: ${isOurs ? "after" : "before"}`, async () => {
-      const [, code = ""] = /^`(\w+: .*?)`/.exec(isOurs ? found.ours : found.theirs) ?? [];
+      const [, code = ""] = /^\[?`(\w+: .*?)`/.exec(isOurs ? found.ours : found.theirs) ?? [];
       const options = await evaluate(`return { ${code} }`);
       async function start(more = {}, base = TWO) {
         const all = { ...base, ...options, ...more };
@@ -208,6 +208,15 @@ row("groupId", async ({ start, isOurs, options }) => {
 row("preflights", async ({ start }) => {
   const headers = { origin: "http://shop.test", "access-control-request-method": "GET" };
   assert.deepEqual(await statuses(await start(), Array(3).fill({ method: "OPTIONS", headers })), LIMITED);
+});
+
+row("a later limit", async ({ start, isOurs }) => {
+  const app = await start();
+  await app.register(async (scope) => {
+    await scope.register(isOurs ? ourPlugin : oldPlugin, { max: 0 });
+    scope.get("/closed", hello);
+  });
+  assert.deepEqual(await statuses(app, [{ url: "/closed" }, {}, {}]), [429, 200, 429]);
 });
 
 row("cache", async ({ start, isOurs, options }) => {
