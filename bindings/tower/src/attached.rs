@@ -74,11 +74,11 @@ impl Attached {
         self.settings.picked(&self.picked)
     }
 
-    /// Returns the decision that a response shows if an inner limit denies the request, which rolls this one back.
-    fn shown_after_rollback(&self) -> Option<Decision> {
+    /// Returns the decision that a response shows if an inner limit denies the request.
+    fn shown_after_inner_denial(&self) -> Option<Decision> {
         let mut decision = self.decision?;
         let only_counts = matches!(self.limited(), Some(Chosen::Shared(limited)) if limited.only_counts());
-        if !only_counts && decision.decided_by != DecidedBy::Nobody {
+        if self.settings.roll_back && !only_counts && decision.decided_by != DecidedBy::Nobody {
             decision.remaining = decision.remaining.saturating_add(decision.cost).min(decision.limit);
         }
         Some(decision)
@@ -100,7 +100,7 @@ impl Attached {
         }
         let outer: Vec<_> = self
             .outer_limits()
-            .map(|one| (one, if is_denied { one.shown_after_rollback() } else { one.decision }))
+            .map(|one| (one, if is_denied { one.shown_after_inner_denial() } else { one.decision }))
             .collect();
         let entries = outer.iter().rev().filter_map(|(one, decision)| one.entry(decision.as_ref()));
         call(&entries.chain(own).collect::<Vec<_>>())

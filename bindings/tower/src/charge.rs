@@ -180,13 +180,13 @@ impl Charge {
             true => None,
             false => response.extensions_mut().remove(),
         };
-        let refund = self.refund(response.status(), inner);
+        let refund = self.refund(response.status(), response.headers(), inner);
         self.finish(response, inner);
         refund
     }
 
     #[inline(never)]
-    fn refund(&self, status: StatusCode, inner: Option<HeadersWritten>) -> Option<PendingRefund> {
+    fn refund(&self, status: StatusCode, headers: &HeaderMap, inner: Option<HeadersWritten>) -> Option<PendingRefund> {
         let outcome = match inner {
             Some(HeadersWritten { is_denied: true }) => Outcome::RefusedWithin,
             _ => Outcome::Status(status.as_u16()),
@@ -195,7 +195,11 @@ impl Charge {
         else {
             return None;
         };
-        if self.attached.settings.refunds(outcome) {
+        let returns_permits = match outcome {
+            Outcome::RefusedWithin => self.attached.settings.roll_back,
+            _ => self.attached.settings.refunds(status, headers),
+        };
+        if returns_permits {
             match (limited, outcome) {
                 // The response body releases the lease.
                 #[cfg(feature = "shared")]

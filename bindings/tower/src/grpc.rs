@@ -1,10 +1,10 @@
-//! Denials for gRPC clients, which read `grpc-status` and cannot decode an HTTP error's body.
+//! Converts between HTTP and gRPC statuses. gRPC clients read `grpc-status`, and cannot decode an HTTP error's body.
 
 use crate::body::RefusalBody;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use http::{HeaderValue, Method, Response};
+use http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
 use ratelimit_core::http::Refusal;
 
 const PERMISSION_DENIED: u16 = 7;
@@ -16,6 +16,25 @@ pub(crate) fn content_type(parts: &Parts) -> Option<&HeaderValue> {
     let base = value.to_str().ok()?.split(['+', ';']).next()?.trim();
     let names = ["application/grpc", "application/grpc-web", "application/grpc-web-text"];
     names.iter().any(|name| base.eq_ignore_ascii_case(name)).then_some(value)
+}
+
+/// Returns the HTTP status that `google.rpc.Code` gives for a response's `grpc-status` header, if it has one.
+pub(crate) fn equivalent_status(headers: &HeaderMap) -> Option<StatusCode> {
+    let status = match headers.get("grpc-status")?.as_bytes() {
+        b"0" => 200,                // OK
+        b"1" => 499,                // CANCELLED
+        b"3" | b"9" | b"11" => 400, // INVALID_ARGUMENT, FAILED_PRECONDITION, OUT_OF_RANGE
+        b"4" => 504,                // DEADLINE_EXCEEDED
+        b"5" => 404,                // NOT_FOUND
+        b"6" | b"10" => 409,        // ALREADY_EXISTS, ABORTED
+        b"7" => 403,                // PERMISSION_DENIED
+        b"8" => 429,                // RESOURCE_EXHAUSTED
+        b"12" => 501,               // UNIMPLEMENTED
+        b"14" => 503,               // UNAVAILABLE
+        b"16" => 401,               // UNAUTHENTICATED
+        _ => 500,                   // INTERNAL, DATA_LOSS and UNKNOWN, as which clients read any other value
+    };
+    StatusCode::from_u16(status).ok()
 }
 
 /// Converts a denial in plain text to a trailers-only response.

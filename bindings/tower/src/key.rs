@@ -2,14 +2,14 @@
 
 use crate::peer;
 use crate::warning::Warned;
-use http::header::HOST;
+use http::header::{FORWARDED, HOST};
 use http::request::Parts;
 use http::{Extensions, HeaderMap, HeaderName};
 use ratelimit_core::http::{Address, AddressKey, ByIp, ClientOptions, UNTRUSTED_FIELD, header_key, join};
 use ratelimit_core::{AsKey, Error, Key, KeyRef};
 use std::fmt;
 use std::future::Future;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -96,10 +96,14 @@ const UNKNOWN_PEER: &str = "unknown_peer: the client's address is not known, and
     start the server with into_make_service_with_connect_info::<SocketAddr>(), or put the SocketAddr into the \
     extensions of each request";
 
+/// Headers that some proxies set in place of the configured one.
+static OTHER_FORWARDING_HEADERS: [HeaderName; 2] = [HeaderName::from_static("x-real-ip"), FORWARDED];
+
 struct FromIp {
     by_ip: ByIp,
     field: HeaderName,
     warned_of_header: Warned,
+    warned_of_other_header: Warned,
     warned_of_peer: Warned,
 }
 
@@ -108,8 +112,8 @@ impl KeyFrom {
     /// the key is `unknown`.
     ///
     /// The peer's address comes from the request's extensions: axum's `ConnectInfo<SocketAddr>`, tonic's
-    /// `TcpConnectInfo`, or a `SocketAddr`. A warning is logged once if it is missing, and once if an untrusted peer
-    /// sends a forwarding header.
+    /// `TcpConnectInfo`, or a `SocketAddr`. A warning is logged once if it is missing, once if an untrusted peer
+    /// sends a forwarding header, and once if a request has `X-Real-IP` or `Forwarded` but not the configured header.
     ///
     /// # Errors
     /// If an option is invalid. The error names it.
@@ -119,8 +123,13 @@ impl KeyFrom {
         let field = by_ip.forwarding_field();
         let field = HeaderName::from_bytes(field.as_bytes())
             .map_err(|_| Error::malformed(ratelimit_core::Field::ForwardingField, field, rule))?;
-        let (warned_of_header, warned_of_peer) = (Warned::default(), Warned::default());
-        Ok(KeyFrom(Source::Ip(Arc::new(FromIp { by_ip, field, warned_of_header, warned_of_peer }))))
+        Ok(KeyFrom(Source::Ip(Arc::new(FromIp {
+            by_ip,
+            field,
+            warned_of_header: Warned::default(),
+            warned_of_other_header: Warned::default(),
+            warned_of_peer: Warned::default(),
+        }))))
     }
 
     /// Keys requests by a header's first non-empty line, trimmed. Without one, the request has no key.
@@ -250,7 +259,7 @@ impl FromIp {
     #[inline(never)]
     fn key(&self, headers: &HeaderMap, extensions: &Extensions) -> AddressKey {
         // A request has few headers, so a scan is faster than hashing the name.
-        let is_forwarded = headers.keys().any(|name| *name == self.field);
+        let is_forwarded = headers.keys().any(|name| *name == self.field || OTHER_FORWARDING_HEADERS.contains(name));
         match peer::of_axum(extensions) {
             Some(peer) if !is_forwarded => self.by_ip.peer_key(Some(peer.ip().into())),
             of_axum => self.key_otherwise(of_axum, headers, extensions),
@@ -259,9 +268,9 @@ impl FromIp {
 
     #[inline(never)]
     fn key_otherwise(&self, of_axum: Option<&SocketAddr>, headers: &HeaderMap, extensions: &Extensions) -> AddressKey {
-        let peer = of_axum.copied().or_else(|| peer::of_others(extensions)).map(|peer| Address::from(peer.ip()));
+        let peer = of_axum.copied().or_else(|| peer::of_others(extensions)).map(|peer| peer.ip());
         let lines: Vec<&[u8]> = headers.get_all(&self.field).into_iter().map(|line| line.as_bytes()).collect();
-        let client = self.by_ip.client(peer, &lines);
+        let client = self.by_ip.client(peer.map(Address::from), &lines);
         // A missing peer can be harmless: a proxy on a Unix socket has no address, but reports the client's.
         if client.key == AddressKey::unknown() {
             self.warned_of_peer.warn(UNKNOWN_PEER);
@@ -269,7 +278,26 @@ impl FromIp {
         if client.untrusted_field {
             self.warned_of_header.warn(UNTRUSTED_FIELD);
         }
+        if lines.is_empty() && self.warned_of_other_header.is_due() {
+            self.warn_of_other_header(peer, headers);
+        }
         client.key
+    }
+
+    fn warn_of_other_header(&self, peer: Option<IpAddr>, headers: &HeaderMap) {
+        for other in &OTHER_FORWARDING_HEADERS {
+            let Some(value) = headers.get(other) else { continue };
+            // If the header names the peer, the server has already applied it.
+            let value = String::from_utf8_lossy(value.as_bytes());
+            if peer.is_some_and(|peer| value.contains(&peer.to_canonical().to_string())) {
+                continue;
+            }
+            self.warned_of_other_header.warn(&format!(
+                "missing_forwarding_field: a request has {other} but no {}, so the key is the peer's address. Set \
+                 forwarding_field to {other}, beside trusted_proxies, only if your proxy overwrites that header",
+                self.field
+            ));
+        }
     }
 }
 

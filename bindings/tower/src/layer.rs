@@ -21,7 +21,7 @@ use tower_layer::Layer;
 /// Clones share counters, so a request that passes through the same limit twice takes two permits.
 ///
 /// Nested limits all apply, outermost first. If one denies the request, the inner ones are not checked and the outer
-/// ones are rolled back.
+/// ones are [rolled back](Self::roll_back).
 ///
 /// If a function for the key, the cost, the limit or `skip` panics, the server closes the connection, unless an outer
 /// layer catches the panic.
@@ -152,6 +152,15 @@ impl RateLimitLayer {
         self.set(|settings| settings.count_preflight = count_preflight)
     }
 
+    /// Sets whether a request's permits are returned when an inner limit denies it. The default is true.
+    ///
+    /// Pass false if this limit protects work that runs before the inner limit, such as checking a credential. The
+    /// denied request then counts here, and so do its retries. [`refund_if`](Self::refund_if) does not see it.
+    #[must_use]
+    pub fn roll_back(self, roll_back: bool) -> RateLimitLayer {
+        self.set(|settings| settings.roll_back = roll_back)
+    }
+
     /// Turns the limit on or off. When off, every request passes and no callback runs, which is useful in tests.
     #[must_use]
     pub fn enabled(self, enabled: bool) -> RateLimitLayer {
@@ -195,6 +204,10 @@ impl RateLimitLayer {
     /// Refunds a request if `function` returns true for its response status. To count only failed logins, refund the
     /// status that only a successful login has.
     ///
+    /// gRPC reports an error with HTTP status 200. If the response has a `grpc-status` header, `function` must also
+    /// return true for its HTTP equivalent, such as 401 for `UNAUTHENTICATED`. Trailers are not seen, so an error that
+    /// ends a stream looks like a success.
+    ///
     /// The headers show the decision before the refund. If `function` panics, a warning is logged and nothing is
     /// refunded. There is no refund either if the inner service returns an error, or if the client disconnects before
     /// the response. A store that [only counts](crate::SharedLimiter::only_counts) cannot refund, which logs a warning.
@@ -207,7 +220,8 @@ impl RateLimitLayer {
         self.set(|settings| settings.refund = Refund::Function(Arc::new(function)))
     }
 
-    /// Refunds a request if its response status is in `statuses`. The headers show the decision before the refund.
+    /// Refunds a request if its response status is in `statuses`. The rules of [`refund_if`](Self::refund_if) apply: for
+    /// gRPC, the HTTP equivalent of a `grpc-status` header must be in `statuses` too, and trailers are not seen.
     #[must_use]
     pub fn refund_statuses(self, statuses: Statuses) -> RateLimitLayer {
         self.set(|settings| settings.refund = Refund::Statuses(statuses))

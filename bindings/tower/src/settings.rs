@@ -3,6 +3,7 @@
 #[cfg(feature = "shared")]
 use crate::concurrency::ConcurrencyLimited;
 use crate::dry_run::DryRun;
+use crate::grpc;
 use crate::key::{KeyFrom, RequestKey};
 use crate::limited::Limited;
 use crate::preflight::is_preflight;
@@ -42,6 +43,7 @@ pub(crate) struct Settings {
     /// None: the request passes with a warning.
     pub(crate) on_missing_key: Option<OnMissingKey>,
     pub(crate) refund: Refund,
+    pub(crate) roll_back: bool,
     pub(crate) count_preflight: bool,
     pub(crate) enabled: bool,
     pub(crate) warned_of_names: Warned,
@@ -155,6 +157,7 @@ impl Settings {
             on_denied: None,
             on_missing_key: None,
             refund: Refund::Statuses(Statuses::default()),
+            roll_back: true,
             count_preflight: false,
             enabled: true,
             warned_of_names: Warned::default(),
@@ -274,17 +277,23 @@ impl Settings {
         }
     }
 
-    /// Returns whether a request is refunded.
-    pub(crate) fn refunds(&self, outcome: Outcome) -> bool {
-        match (&self.refund, outcome) {
-            (Refund::Function(function), Outcome::Status(status)) => {
-                let ask = || StatusCode::from_u16(status).is_ok_and(|status| function(status));
-                catch_unwind(AssertUnwindSafe(ask))
-                    .inspect_err(|_| self.warned_of_refund.warn(REFUND_PANICKED))
-                    .unwrap_or(false)
-            }
-            (Refund::Function(_), other) => Statuses::default().refunds(other),
-            (Refund::Statuses(statuses), outcome) => statuses.refunds(outcome),
+    /// Returns whether a request is refunded after this response of the handler.
+    pub(crate) fn refunds(&self, status: StatusCode, headers: &HeaderMap) -> bool {
+        if !self.refunds_status(status) {
+            return false;
+        }
+        match grpc::equivalent_status(headers) {
+            Some(equivalent) if equivalent != status => self.refunds_status(equivalent),
+            _ => true,
+        }
+    }
+
+    fn refunds_status(&self, status: StatusCode) -> bool {
+        match &self.refund {
+            Refund::Function(function) => catch_unwind(AssertUnwindSafe(|| function(status)))
+                .inspect_err(|_| self.warned_of_refund.warn(REFUND_PANICKED))
+                .unwrap_or(false),
+            Refund::Statuses(statuses) => statuses.refunds(Outcome::Status(status.as_u16())),
         }
     }
 }

@@ -29,6 +29,7 @@ fn a_layer_is_made_with_every_setting() -> Result<(), Error> {
         .cost_of(|_: &Parts| NonZeroU32::MIN)
         .skip(|parts: &Parts| parts.uri.path() == "/health")
         .dry_run(false)
+        .roll_back(true)
         .on_denied(|_: &Parts, _: &Decision| Response::new(Bytes::new()))
         .on_missing_key(OnMissingKey::Deny)
         .refund_if(|status: StatusCode| status.is_success())

@@ -1,10 +1,11 @@
-//! Denials as tonic's client reads them.
+//! Denials as tonic's client reads them, and refunds after the responses of its server.
 
 use crate::world::{by_ip, limited};
 use axum::Router;
 use axum::body::Body;
 use http::{HeaderName, Request, Response};
 use http_body::Body as _;
+use ratelimit_core::http::Statuses;
 use ratelimit_tower::{KeyFrom, OnMissingKey, RateLimitLayer};
 use tonic::{Code, Status};
 use tower_service::Service;
@@ -50,6 +51,46 @@ async fn a_missing_key_is_permission_denied() {
     let layer = RateLimitLayer::new(limited("1/hour", "site"), KeyFrom::header(HeaderName::from_static("x-api-key")));
     let response = post(&layer.on_missing_key(OnMissingKey::Deny), "application/grpc").await;
     assert_eq!(status(&response).code(), Code::PermissionDenied);
+}
+
+/// Returns whether a request is refunded after its handler has ended with this code.
+async fn is_refunded(code: Code, configure: impl FnOnce(RateLimitLayer) -> RateLimitLayer) -> bool {
+    let layer = configure(RateLimitLayer::new(limited("1/hour", "login"), by_ip()));
+    let handler = async move || Status::new(code, "").into_http::<Body>();
+    let Ok(_) = Router::new().fallback(handler).layer(layer.clone()).call(Request::new(Body::empty())).await;
+    post(&layer, "text/plain").await.status() == 200
+}
+
+#[tokio::test]
+async fn a_refund_needs_both_statuses_to_qualify() {
+    let equivalents = [
+        (Code::Ok, 200),
+        (Code::Cancelled, 499),
+        (Code::Unknown, 500),
+        (Code::InvalidArgument, 400),
+        (Code::DeadlineExceeded, 504),
+        (Code::NotFound, 404),
+        (Code::AlreadyExists, 409),
+        (Code::PermissionDenied, 403),
+        (Code::ResourceExhausted, 429),
+        (Code::FailedPrecondition, 400),
+        (Code::Aborted, 409),
+        (Code::OutOfRange, 400),
+        (Code::Unimplemented, 501),
+        (Code::Internal, 500),
+        (Code::Unavailable, 503),
+        (Code::DataLoss, 500),
+        (Code::Unauthenticated, 401),
+    ];
+    for (code, equivalent) in equivalents {
+        let is_ok = code == Code::Ok;
+        for (refunded, expected) in [([200, equivalent], true), ([200; 2], is_ok), ([equivalent; 2], is_ok)] {
+            let function = move |status: http::StatusCode| refunded.contains(&u64::from(status.as_u16()));
+            let statuses = Statuses::new(&refunded.map(|status| [status; 2])).expect("the ranges are valid");
+            assert_eq!(is_refunded(code, |layer| layer.refund_if(function)).await, expected, "{code:?} {refunded:?}");
+            assert_eq!(is_refunded(code, |layer| layer.refund_statuses(statuses)).await, expected, "{code:?}");
+        }
+    }
 }
 
 #[cfg(feature = "shared")]

@@ -96,6 +96,25 @@ async fn each_warning_is_written_once_and_each_request_of_a_dry_run_without_its_
     let [(Level::Warn, peer), (Level::Warn, field)] = &written()[..] else { panic!("not two warnings") };
     assert!(peer.starts_with("unknown_peer: ") && field.starts_with("untrusted_forwarding_field: "), "{peer} {field}");
 
+    let mut service = RateLimitLayer::new(limited(&[]), by_ip(1)).layer(Hello);
+    for (client, status) in [("6.6.6.6", 200), ("7.7.7.7", 429)] {
+        assert_eq!(ask(&mut service, "x-real-ip", client).await, status);
+    }
+    let [(Level::Warn, _), (Level::Warn, field)] = &written()[..] else { panic!("not two warnings") };
+    assert!(field.starts_with("missing_forwarding_field: a request has x-real-ip but no x-forwarded-for"), "{field}");
+
+    // What the warning and the migration guide advise.
+    let options = ClientOptions {
+        trusted_proxies: TrustedProxies::Hops(1),
+        forwarding_field: "x-real-ip".to_owned(),
+        ..ClientOptions::default()
+    };
+    let mut service = RateLimitLayer::new(limited(&[]), KeyFrom::ip(&options).expect("it is valid")).layer(Hello);
+    for (client, status) in [("6.6.6.6", 200), ("7.7.7.7", 200), ("7.7.7.7", 429)] {
+        assert_eq!(ask(&mut service, "x-real-ip", client).await, status);
+    }
+    assert_eq!(written(), []);
+
     let full = Limiter::from_config("sliding 1/hour".parse::<Config>().expect("it is valid").max_identities(1));
     let full = Limited::new(full.expect("it is valid"), &TermsOptions::default()).expect("the terms are right");
     let mut service = RateLimitLayer::new(full, by_ip(1)).layer(Hello);

@@ -113,6 +113,7 @@ fn key(word: &str) -> Result<KeyFrom> {
 fn set(layer: RateLimitLayer, (option, value): (&String, &Value)) -> Result<RateLimitLayer> {
     Ok(match (option.as_str(), value.as_str()) {
         ("on_missing_key", Some(word)) => layer.on_missing_key(word.parse()?),
+        ("roll_back", _) => layer.roll_back(value == true),
         ("count_preflight", _) => layer.count_preflight(value == true),
         ("dry_run", _) => layer.dry_run(value == true),
         ("enabled", _) => layer.enabled(value == true),
