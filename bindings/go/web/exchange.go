@@ -123,7 +123,9 @@ func (e *exchange) deny(header http.Header, accept []string) ratelimit.Response 
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
 	for _, charge := range e.charges {
-		charge.refundIf(func(int) bool { return true }, 0, charge.rollBack)
+		if !charge.limit.options.NoRollBack {
+			charge.refundIf(func(int) bool { return true }, 0, charge.rollBack)
+		}
 	}
 	response := e.respond(accept)
 	e.denial = &response

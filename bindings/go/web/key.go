@@ -2,8 +2,10 @@ package web
 
 import (
 	"errors"
+	"net"
 	"net/http"
 	"ratelimit"
+	"strings"
 )
 
 // Key extracts the rate limit key from a request. Create it with [ByIP], [ByHeader], [By] or [All].
@@ -33,7 +35,8 @@ func (k Key) of(limiter *ratelimit.Limiter, parts []string) ratelimit.Key {
 func ByIP(options ratelimit.ClientOptions) Key {
 	_, _, err := options.Client("", nil)
 	return Key{err: err, find: func(l *Limit, r *http.Request) ([]string, bool) {
-		key, isUntrusted, err := options.Client(r.RemoteAddr, r.Header.Values(options.ForwardingField))
+		lines := r.Header.Values(options.ForwardingField)
+		key, isUntrusted, err := options.Client(r.RemoteAddr, lines)
 		if err != nil {
 			// Valid options fail only after a bug in the library. As without an address, all share one limit.
 			key = "unknown"
@@ -46,8 +49,33 @@ func ByIP(options ratelimit.ClientOptions) Key {
 			l.warn("unknown_peer: the client's address is not known, and all such requests share one limit; behind a " +
 				"proxy on a local socket, set TrustedHops to 1")
 		}
+		if len(lines) == 0 {
+			l.warnOfOtherHeader(r, options.ForwardingField)
+		}
 		return []string{key}, true
 	}}
+}
+
+// warnOfOtherHeader warns if a request has a header that some proxies set in place of the configured one.
+func (l *Limit) warnOfOtherHeader(r *http.Request, configured string) {
+	for _, name := range []string{"X-Real-Ip", "Forwarded"} {
+		lines := r.Header[name]
+		if len(lines) == 0 {
+			continue
+		}
+		peer, _, err := net.SplitHostPort(r.RemoteAddr)
+		if err != nil {
+			peer = r.RemoteAddr
+		}
+		// If the header names the peer, earlier middleware has already applied it.
+		if peer != "" && strings.Contains(lines[0], peer) {
+			continue
+		}
+		other := strings.ToLower(name)
+		l.warn("missing_forwarding_field: a request has " + other + " but no " + strings.ToLower(configured) +
+			", so the key is the peer's address. Set ForwardingField to " + other +
+			", beside TrustedHops or TrustedNetworks, only if your proxy overwrites that header")
+	}
 }
 
 // ByHeader keys requests by the first non-empty value of a header, trimmed of spaces. If there is none, the request has

@@ -8,7 +8,7 @@
 //	http.ListenAndServe(":8080", limit.Handler(mux))
 //
 // Wrap a whole server or a single route. Nested limits all apply, outermost first. If one denies a request, the inner
-// ones are not checked, and the permits of the outer ones are rolled back.
+// ones are not checked, and the permits of the outer ones are rolled back, unless they have NoRollBack.
 package web
 
 import (
@@ -76,6 +76,11 @@ type Options struct {
 	// [ratelimit.Limiter.WithLimits]. If it returns nil, the limiter's own limits apply. An error causes a 500 response
 	// and a warning.
 	View func(*http.Request) (*ratelimit.Limiter, error)
+	// NoRollBack keeps a request's permits when an inner limit denies it. By default they are returned.
+	//
+	// Set it if this limit protects work that runs before the inner limit, such as checking a credential. The denied
+	// request then counts here, and so do its retries. RefundIf does not see it.
+	NoRollBack bool
 }
 
 // Limit is rate limiting middleware. Create it once, at startup. All handlers that it wraps share its counters.

@@ -148,6 +148,7 @@ func main() {
 		OnDenied:        func(w http.ResponseWriter, _ *http.Request, _ rl.Decision) { w.WriteHeader(418) },
 		DenyMissingKey:  true,
 		CountPreflight:  true,
+		NoRollBack:      false,
 		DryRun:          false,
 		OnWarning:       func(string) {},
 	})

@@ -27,6 +27,7 @@ type limit struct {
 	RefundIf                                    string `json:"refund_if"`
 	CountPreflight                              bool   `json:"count_preflight"`
 	DryRun                                      bool   `json:"dry_run"`
+	RollBack                                    *bool  `json:"roll_back"`
 	SaturatedStatus                             int    `json:"saturated_status"`
 	MaxIdentities                               uint64 `json:"max_identities"`
 	LockoutMS                                   int64  `json:"lockout_ms"`
@@ -89,6 +90,7 @@ func (l limit) options(limiter *ratelimit.Limiter) web.Options {
 		DenyMissingKey:  l.OnMissingKey == "deny",
 		CountPreflight:  l.CountPreflight,
 		DryRun:          l.DryRun,
+		NoRollBack:      l.RollBack != nil && !*l.RollBack,
 		Disabled:        l.Enabled != nil && !*l.Enabled,
 	}
 	switch cost := l.Cost.(type) {

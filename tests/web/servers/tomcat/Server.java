@@ -121,6 +121,7 @@ public final class Server extends HttpServlet {
             case "saturated_status" -> filter.saturatedStatus(Integer.parseInt(word));
             case "on_missing_key" -> word.equals("deny") ? filter.denyMissingKey() : filter.allowMissingKey();
             case "count_preflight" -> filter.countPreflight();
+            case "roll_back" -> filter.rollBack(Boolean.parseBoolean(word));
             case "dry_run" -> filter.dryRun();
             case "enabled" -> filter.enabled(Boolean.parseBoolean(word));
             case "cost" -> filter.cost(

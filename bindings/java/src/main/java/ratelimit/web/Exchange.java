@@ -58,7 +58,7 @@ final class Exchange {
 
     /** Rolls back the permits of the outer limits, and returns the denial response. */
     synchronized LimitedResponse deny(HttpServletResponse response, List<byte[]> accept) {
-        close(charge -> charge.filter.refund(charge, null) ? Charge.State.ROLLED_BACK : Charge.State.CLOSED);
+        close(charge -> charge.filter.rollBack(charge) ? Charge.State.ROLLED_BACK : Charge.State.CLOSED);
         denial = respond(accept);
         denial.fields().forEach((name, value) -> {
             // An earlier dispatch may have set the headers of an allowed request. Retry-After is always set now, so

@@ -29,6 +29,7 @@ public final class FilterBuilder implements Cloneable {
     OnDenied onDenied;
     OnMissingKey onMissingKey = OnMissingKey.WARN;
     boolean isEnabled = true;
+    boolean rollsBack = true;
     boolean countsPreflight;
     boolean isDryRun;
     Consumer<String> onWarning;
@@ -116,6 +117,17 @@ public final class FilterBuilder implements Cloneable {
      */
     public FilterBuilder refundIfResponse(Predicate<HttpServletResponse> test) {
         refundIf = test;
+        return this;
+    }
+
+    /**
+     * Sets whether a request's permits are returned when an inner limit denies it. The default is true.
+     *
+     * <p>Pass false if this limit protects work that runs before the inner limit, such as checking a credential. The
+     * denied request then counts here, and so do its retries. {@link #refundIf} does not see it.
+     */
+    public FilterBuilder rollBack(boolean rollsBack) {
+        this.rollsBack = rollsBack;
         return this;
     }
 

@@ -33,7 +33,8 @@ import ratelimit.web.FilterBuilder.OnMissingKey;
  * }</pre>
  *
  * Nested limits all apply, outermost first. If one denies a request, the inner ones are not checked, and the permits of
- * the outer ones are rolled back. A filter counts a request once, however often it is dispatched.
+ * the outer ones are {@linkplain FilterBuilder#rollBack rolled back}. A filter counts a request once, however often it
+ * is dispatched.
  */
 public final class RateLimitFilter implements Filter {
     private static final int PANICKED = 107;
@@ -203,23 +204,34 @@ public final class RateLimitFilter implements Filter {
                 : new AttachedLimit(view.policies(), options.names, options.fields, options.saturatedStatus, decision);
     }
 
-    /**
-     * Refunds if the response passes refundIf. A null response means that an inner limit denied: always roll back.
-     * Returns false if that fails.
-     */
-    boolean refund(Charge charge, HttpServletResponse response) {
-        try {
-            if (response == null) {
-                charge.view.undo(charge.key, charge.decision);
-            } else if (options.refundIf != null && options.refundIf.test(response)) {
-                charge.view.refund(charge.key, charge.decision);
-            }
-            return true;
-        } catch (RuntimeException error) {
-            warn("refund_failed: permits were not given back: " + error
-                    + "; refundIf must not throw, and the limiter must stay open until the server has stopped");
+    /** Handles the denial of an inner limit. Returns whether the permits were returned. */
+    boolean rollBack(Charge charge) {
+        if (!options.rollsBack) {
             return false;
         }
+        try {
+            charge.view.undo(charge.key, charge.decision);
+            return true;
+        } catch (RuntimeException error) {
+            warnOfFailedRefund(error);
+            return false;
+        }
+    }
+
+    /** Refunds if the handler's response passes refundIf. */
+    void refund(Charge charge, HttpServletResponse response) {
+        try {
+            if (options.refundIf != null && options.refundIf.test(response)) {
+                charge.view.refund(charge.key, charge.decision);
+            }
+        } catch (RuntimeException error) {
+            warnOfFailedRefund(error);
+        }
+    }
+
+    private void warnOfFailedRefund(RuntimeException error) {
+        warn("refund_failed: permits were not given back: " + error
+                + "; refundIf must not throw, and the limiter must stay open until the server has stopped");
     }
 
     boolean isDryRun() {

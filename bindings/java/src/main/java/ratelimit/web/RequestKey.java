@@ -14,6 +14,8 @@ import ratelimit.LimitedResponse;
 /** Extracts a request's rate limit key: the client's IP address, a header, a function's result, or a combination. */
 public abstract class RequestKey {
     private static final String UNKNOWN = "unknown";
+    /** Headers that some proxies set in place of the configured one. */
+    private static final List<String> OTHER_FORWARDING_HEADERS = List.of("x-real-ip", "forwarded");
 
     private RequestKey() {}
 
@@ -37,9 +39,9 @@ public abstract class RequestKey {
         return new RequestKey() {
             @Override
             byte[] find(HttpServletRequest request, RateLimitFilter filter) {
-                String peer = request.getRemoteAddr();
+                String peer = Objects.requireNonNullElse(request.getRemoteAddr(), "");
                 List<byte[]> lines = lines(request, options.forwardingField());
-                ClientOptions.Client client = options.client(bytes(peer == null ? "" : peer), lines);
+                ClientOptions.Client client = options.client(bytes(peer), lines);
                 if (client.isUntrustedField()) {
                     filter.warn("untrusted_forwarding_field: a request has a forwarding field, but its peer is not a"
                             + " trusted proxy, so the key is the peer's address; if the peer is your proxy, add it to"
@@ -49,9 +51,26 @@ public abstract class RequestKey {
                     filter.warn(
                             "unknown_peer: the client's address is not known, and all such requests share one limit");
                 }
+                if (lines.isEmpty()) {
+                    warnOfOtherHeader(request, peer, options.forwardingField(), filter);
+                }
                 return bytes(client.key());
             }
         };
+    }
+
+    private static void warnOfOtherHeader(
+            HttpServletRequest request, String peer, String configured, RateLimitFilter filter) {
+        for (String other : OTHER_FORWARDING_HEADERS) {
+            String value = request.getHeader(other);
+            // If the header names the peer, the server has already applied it.
+            if (value == null || !peer.isEmpty() && value.contains(peer)) {
+                continue;
+            }
+            filter.warn("missing_forwarding_field: a request has " + other + " but no " + configured
+                    + ", so the key is the peer's address. Set forwardingField to " + other
+                    + ", beside trustedHops or trustedNetworks, only if your proxy overwrites that header");
+        }
     }
 
     /**
