@@ -112,8 +112,8 @@ class Model:
             if limit.is_soft and charge.key is not None:
                 charge.is_waived = True
                 continue
-            for outer in charges[:-1]:
-                if outer.decision and outer.is_allowed and outer.has_counted:
+            for outer, outer_limit in zip(charges, self.application.limits[:index], strict=False):
+                if outer_limit.roll_back and outer.decision and outer.is_allowed and outer.has_counted:
                     self._settle(outer, 0)
                     outer.decision["remaining"] = min(
                         outer.permits, outer.decision["remaining"] + outer.decision["cost"]

@@ -55,6 +55,7 @@ class Limit:
     is_soft: bool = False
     """Whether its denial handler lets the request through."""
     count_preflight: bool = False
+    roll_back: bool = True
 
 
 @dataclass(frozen=True)
@@ -131,4 +132,7 @@ class Application:
             "on_denied": limit.is_soft and "next",
             "on_missing_key": "deny",
         }
-        return {name: value for name, value in options.items() if value}
+        given: dict[str, object] = {name: value for name, value in options.items() if value}
+        if not limit.roll_back:
+            given["roll_back"] = False
+        return given

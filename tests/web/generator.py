@@ -52,6 +52,7 @@ def limit_on(dice: Random, counters: Sequence[Counters], index: int, traits: Seq
         methods=dice.choice(METHODS) if "no_methods" not in traits and dice.random() < 0.2 else (),
         is_soft="has_next" in traits and not dry_run and dice.random() < 0.4,
         count_preflight=dice.random() < 0.3,
+        roll_back=dice.random() < 0.65,
     )
 
 

@@ -141,6 +141,20 @@ KEYS = [
             Step(429),
         ],
     ),
+    Row(
+        "proxy-sets-real-ip",
+        [hourly(1, key="proxy")],
+        [Step(200, ["x-real-ip: 203.0.113.1"]), Step(429, ["forwarded: for=203.0.113.2"]), Step(429)],
+        warnings=["missing_forwarding_field"],
+    ),
+    Row(
+        "proxy-sets-forwarded",
+        [hourly(1)],
+        [Step(200, ["forwarded: for=203.0.113.1"]), Step(429, ["forwarded: for=203.0.113.2"]), Step(429)],
+        warnings=["missing_forwarding_field"],
+    ),
+    Row("proxy-sets-both", [hourly(1, key="proxy")], once("x-forwarded-for: 203.0.113.1", "x-real-ip: 203.0.113.1")),
+    Row("proxy-header-is-applied", [hourly(1)], once("x-real-ip: 127.0.0.1", 'forwarded: for="127.0.0.1:4711"')),
     Row("header", [hourly(1, key="header")], [*once("x-key: a"), Step(429, ["X-KEY:  a\t"]), *once("x-key: A")]),
     Row(
         "header-twice",
@@ -231,6 +245,22 @@ NESTED = [
                 | {"x-ratelimit-limit": "100", "x-ratelimit-remaining": "50", "x-ratelimit-reset": "#"}
                 | WAIT,
             ),
+        ],
+    ),
+    Row(
+        "nested-kept",
+        [
+            hourly(3, name="outer", roll_back=False, refund_if="always"),
+            hourly(2, name="middle"),
+            hourly(1, name="inner"),
+        ],
+        [
+            Step(200),
+            *(
+                Step(429, fields=shown(("outer", 3, left), ("middle", 2, 1), ("inner", 1, 0)) | WAIT)
+                for left in (2, 1, 0)
+            ),
+            Step(429, fields=shown(("outer", 3, 0)) | WAIT),
         ],
     ),
     Row(
