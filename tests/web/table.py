@@ -250,17 +250,17 @@ NESTED = [
     Row(
         "nested-kept",
         [
-            hourly(3, name="outer", roll_back=False, refund_if="always"),
-            hourly(2, name="middle"),
-            hourly(1, name="inner"),
+            hourly(3, name="address", roll_back=False, refund_if="always"),
+            hourly(2, name="team"),
+            hourly(1, name="user"),
         ],
         [
             Step(200),
             *(
-                Step(429, fields=shown(("outer", 3, left), ("middle", 2, 1), ("inner", 1, 0)) | WAIT)
+                Step(429, fields=shown(("address", 3, left), ("team", 2, 1), ("user", 1, 0)) | WAIT)
                 for left in (2, 1, 0)
             ),
-            Step(429, fields=shown(("outer", 3, 0)) | WAIT),
+            Step(429, fields=shown(("address", 3, 0)) | WAIT),
         ],
     ),
     Row(
