@@ -18,7 +18,8 @@ use core::task::Waker;
 
 /// The pause before a failed request is sent again.
 const RETRY_MS: u64 = 100;
-const NO_IDS: &str = "store has no lease IDs; reserve and release need Redis, PostgreSQL, or a limit in memory";
+const NO_IDS: &str =
+    "store has no lease IDs; reserve and release need Redis, PostgreSQL, a swap store, or a limit in memory";
 
 impl Places {
     /// Starts taking or renewing a place under an ID. It never waits for one, and the place expires after `lease_ms`.

@@ -84,7 +84,8 @@ test("a file store and a cluster reject reservations, and name the stores that h
   const address = `127.0.0.1:${await freePort()}`;
   const cluster = native.Cluster.join([address], { listen: address });
   context.after(() => cluster.leave());
-  const message = "store has no lease IDs; reserve and release need Redis, PostgreSQL, or a limit in memory";
+  const message =
+    "store has no lease IDs; reserve and release need Redis, PostgreSQL, a swap store, or a limit in memory";
   for (const store of [pathToFileURL(directory).href, cluster]) {
     const jobs = native.concurrency(1, { name: "anonymous", store });
     await assert.rejects(jobs.reserve("a", { id: "one" }), { code: "unsupported", field: "store", message });

@@ -169,7 +169,8 @@ def test_a_store_without_ids_names_those_that_have_them(tmp_path: Path) -> None:
     for store in cluster, tmp_path.as_uri():
         jobs = create(1, store)
         for method in jobs.reserve, jobs.release:
-            with pytest.raises(ValueError, match="reserve and release need Redis, PostgreSQL, or a limit in memory"):
+            stores = "Redis, PostgreSQL, a swap store, or a limit in memory"
+            with pytest.raises(ValueError, match=f"reserve and release need {stores}"):
                 method("team", id="a")
     cluster.leave()
 

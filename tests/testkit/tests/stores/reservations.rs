@@ -83,7 +83,7 @@ fn a_store_without_ids_names_those_that_work(kind: Kind) {
     let store = Store::start(kind);
     let jobs = open(&store.options(), 1);
     for error in [jobs.reserve("ada", "run-1").wait().unwrap_err(), jobs.release("ada", "run-1").wait().unwrap_err()] {
-        assert!(error.to_string().ends_with("need Redis, PostgreSQL, or a limit in memory"), "{error}");
+        assert!(error.to_string().ends_with("need Redis, PostgreSQL, a swap store, or a limit in memory"), "{error}");
     }
 }
 
