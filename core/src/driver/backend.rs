@@ -218,6 +218,12 @@ pub trait Backend: Shared {
         None
     }
 
+    /// Returns a test of concurrent writes, unless there is none or it has passed. It fails only with proof of a mistake,
+    /// so `ready` runs it last, and succeeds if its time runs out.
+    fn race(&self) -> Option<Task<Result<(), Failure>>> {
+        None
+    }
+
     /// Returns the store itself, if it is a limiter in this process. Such a store wakes its waiters itself.
     fn as_limiter(&self) -> Option<&Limiter> {
         None

@@ -1,5 +1,5 @@
 //! A test whether the store works: it takes a permit of a key of its own, and forgets that key again. A store over the
-//! user's functions verifies them first.
+//! user's functions verifies them first, and races them in the time that is left.
 
 use super::backend::{Capabilities, Task};
 use super::call::{Call, Step, Work};
@@ -29,7 +29,10 @@ struct Ready {
     key: String,
     has_taken: bool,
     call: Option<Call<Outcome>>,
+    /// When the time of the last call is up. The race gets what that call has left of it.
+    call_ends_ms: u64,
     verification: Option<Verification>,
+    race: Option<Task<Result<(), Failure>>>,
     failure: Option<Failure>,
     try_at_ms: u64,
     ends_ms: u64,
@@ -66,7 +69,9 @@ impl Supervisor {
             key: ["ratelimit-ready-", &digits[zeros..]].concat(),
             has_taken: false,
             call: None,
+            call_ends_ms: now_ms,
             verification: None,
+            race: None,
             failure: None,
             try_at_ms: now_ms,
             ends_ms: now_ms.saturating_add(timeout_ms(timeout)),
@@ -75,11 +80,15 @@ impl Supervisor {
 }
 
 impl Ready {
+    /// A function that hangs must not use up a long timeout.
+    fn test_ends_ms(&self, now_ms: u64, left_ms: u64) -> u64 {
+        now_ms + left_ms.min(LATE_MS.max(self.supervisor.settings.deadline_ms))
+    }
+
     /// Runs the store's verification, if it needs one.
     fn verify(&mut self, now_ms: u64, left_ms: u64, waker: &Waker) -> Result<Result<(), Failure>, Step<ReadyResult>> {
         if self.verification.is_none() {
-            // A function that hangs must not use up a long timeout.
-            let ends_ms = now_ms + left_ms.min(LATE_MS.max(self.supervisor.settings.deadline_ms));
+            let ends_ms = self.test_ends_ms(now_ms, left_ms);
             self.verification =
                 self.supervisor.backend.verify().map(|task| Verification { task, began_ms: now_ms, ends_ms });
         }
@@ -104,6 +113,13 @@ impl Work<ReadyResult> for Ready {
     fn poll(&mut self, waker: &Waker) -> Result<ReadyResult, Step<ReadyResult>> {
         loop {
             let now_ms = self.supervisor.limit.clock.now_ms();
+            if let Some(race) = &mut self.race {
+                return match Work::poll(race, waker) {
+                    Ok(result) => Ok(result.map_err(|failure| self.supervisor.not_ready(failure.cause()))),
+                    Err(_) if now_ms < self.call_ends_ms => Err(Step::Sleep(Some(self.call_ends_ms - now_ms))),
+                    Err(_) => Ok(Ok(())),
+                };
+            }
             let is_trying = self.call.is_some() || self.verification.is_some();
             if let (Some(failure), false, true) = (&self.failure, is_trying, now_ms >= self.ends_ms) {
                 return Ok(Err(self.supervisor.not_ready(failure.cause())));
@@ -122,6 +138,9 @@ impl Work<ReadyResult> for Ready {
                 }
             }
 
+            if self.call.is_none() {
+                self.call_ends_ms = self.test_ends_ms(now_ms, left_ms);
+            }
             let (supervisor, key) = (&self.supervisor, self.key.as_key());
             let operation =
                 if self.has_taken { Operation::Reset(key) } else { Operation::Decide { key, cost: 1, take: true } };
@@ -130,7 +149,12 @@ impl Work<ReadyResult> for Ready {
             let failure = call.poll(waker).answer()?.failure;
             self.call = None;
             match failure {
-                None if self.has_taken || supervisor.capabilities() == Capabilities::OnlyCounts => return Ok(Ok(())),
+                None if self.has_taken || supervisor.capabilities() == Capabilities::OnlyCounts => {
+                    self.race = supervisor.backend.race();
+                    if self.race.is_none() {
+                        return Ok(Ok(()));
+                    }
+                }
                 None => (self.has_taken, self.failure) = (true, None),
                 Some(failure) => self.fail(failure, now_ms, PAUSE_MS),
             }

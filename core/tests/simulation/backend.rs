@@ -88,6 +88,10 @@ impl Backend for SimulatedStore {
         self.swap.as_ref()?.backend.verify()
     }
 
+    fn race(&self) -> Option<Task<Result<(), Failure>>> {
+        self.swap.as_ref()?.backend.race()
+    }
+
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
         let shard = self.scenario.shard(key.and_then(key_index));
         Arc::clone(&self.network.lock().connections[self.process][shard].health)

@@ -28,7 +28,7 @@ export interface SwapStoreOptions {
   readonly swap: (key: string, old: string | null, next: string, expiresAtMs: number) => boolean | PromiseLike<boolean>;
   /**
    * The maximum number of keys that are loaded or swapped at once, from 1 to 65,535. Keep it below the size of your
-   * connection pool. Defaults to 8.
+   * connection pool. Use 1 for a synchronous driver; `ready` then cannot test that `swap` is atomic. Defaults to 8.
    */
   readonly maxConcurrency?: number | undefined;
 }

@@ -7,6 +7,7 @@ mod findings;
 mod format;
 mod member;
 mod queue;
+mod race;
 mod request;
 mod round;
 mod verify;
@@ -127,6 +128,13 @@ impl Backend for SwapBackend {
             return None;
         }
         Some(Box::pin(verify::verify(Arc::clone(&self.queue), Arc::clone(&self.functions))))
+    }
+
+    fn race(&self) -> Option<Task<Result<(), Failure>>> {
+        if !self.queue.needs_race() {
+            return None;
+        }
+        Some(Box::pin(race::race(Arc::clone(&self.queue), Arc::clone(&self.functions))))
     }
 }
 

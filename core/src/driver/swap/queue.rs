@@ -25,8 +25,10 @@ pub struct SwapQueue {
     state: Lock<State>,
     clock: Clock,
     pub(super) process: u32,
-    /// 1 once the functions have passed the test of `ready`.
+    /// 1 once the functions have passed the sequential steps of `ready`.
     is_verified: AtomicU64,
+    /// 1 once they have passed its races.
+    is_raced: AtomicU64,
 }
 
 struct State {
@@ -111,7 +113,8 @@ impl SwapQueue {
     pub fn new(max_concurrency: u16, clock: Clock, process: u32) -> Arc<SwapQueue> {
         let (lines, turns, slots) = Default::default();
         let state = State { lines, turns, slots, max_concurrency: max_concurrency.max(1).into(), last_slot: 0 };
-        Arc::new(SwapQueue { state: Lock::new(state), clock, process, is_verified: AtomicU64::new(0) })
+        let (is_verified, is_raced) = Default::default();
+        Arc::new(SwapQueue { state: Lock::new(state), clock, process, is_verified, is_raced })
     }
 
     /// Returns whether it holds no call, key or slot.
@@ -127,6 +130,15 @@ impl SwapQueue {
 
     pub(super) fn set_verified(&self) {
         self.is_verified.store(1, Ordering::Relaxed);
+    }
+
+    /// With a `max_concurrency` of 1 the functions may share one connection, so their calls must not overlap.
+    pub(super) fn needs_race(&self) -> bool {
+        self.is_raced.load(Ordering::Relaxed) == 0 && self.state.lock().max_concurrency > 1
+    }
+
+    pub(super) fn set_raced(&self) {
+        self.is_raced.store(1, Ordering::Relaxed);
     }
 
     pub(super) fn add(&self, key: &Arc<str>, call: &Arc<Member>) {

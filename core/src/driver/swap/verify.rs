@@ -46,14 +46,27 @@ fn expect<T: PartialEq>(result: Result<T, String>, expected: T, promise: &str) -
     match result {
         Ok(value) if value == expected => Ok(()),
         Ok(_) => Err(Failure::Stuck(promise.into())),
-        Err(cause) => Err(Failure::Error([&cause, " (during the test of this rule: ", promise, ")"].concat())),
+        Err(cause) => Err(Failure::Error(
+            [&without_long_value(&cause), " (during the test of this rule: ", promise, ")"].concat(),
+        )),
     }
+}
+
+/// Some drivers quote a statement's values in its error, whole or in part, and the long one would bury the cause.
+fn without_long_value(mut cause: &str) -> String {
+    let mut text = String::new();
+    while let Some((before, after)) = cause.split_once("abababababababab") {
+        text.push_str(before);
+        text.push_str("<test value>");
+        cause = after.trim_start_matches(['a', 'b']);
+    }
+    text + cause
 }
 
 /// Returns a key of the greatest length. No limit has it, because it lacks the third colon.
 ///
 /// Tests that run at once must not share a key, and the children of a fork inherit the seed and the counter.
-fn random_key(process: u32, now_ms: u64) -> String {
+pub(super) fn random_key(process: u32, now_ms: u64) -> String {
     static COUNTER: AtomicUsize = AtomicUsize::new(0);
     let count = COUNTER.fetch_add(1, Ordering::Relaxed) as u64;
     let number = Seed::default().hash(&[now_ms, count, process.into()]);

@@ -3,6 +3,7 @@
 #![cfg(feature = "std")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
+mod atomicity;
 mod failures;
 mod format;
 mod races;

@@ -73,8 +73,19 @@ fn the_functions_are_verified_until_they_pass_once() {
     error_of(failed);
     for _ in 0..2 {
         process.finish(&mut process.handle.start_ready(Some(Duration::ZERO)));
-        assert_eq!(test_keys(), [187, 187]);
+        assert_eq!(test_keys(), [187, 187, 187]);
     }
-    assert!(process.database.values().iter().all(|value| value == "00"));
+    // Only the winner of the last race is not empty.
+    assert_eq!(Vec::from_iter(process.database.values().into_iter().filter(|value| value != "00")), ["0701"]);
     process.drain();
+}
+
+#[test]
+fn an_error_does_not_quote_the_long_value() {
+    let process = Process::new(SETUP);
+    let call = ready_at(&process, 1, Duration::ZERO);
+    let value = process.invocations().remove(0).write.unwrap().new;
+    process.reply(0, Err(format!("insert '{value}' ({}…) - too long for table", &value[..99])));
+    let error = error_of(call);
+    assert!(error.contains("insert '<test value>' (<test value>…) - too long for table (during"), "{error}");
 }

@@ -24,6 +24,9 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         if call.started.ms >= scenario.healed_ms + RECOVERY_MS && !history.requests.iter().any(is_probing) {
             violations.require(decisions().all(|made| !made.degraded), call, "8 liveness: the store decides again");
         }
+        let is_accused =
+            matches!(&call.result, Some(Err(CallError::NotReady(text))) if text.contains("must be atomic"));
+        violations.require(!is_accused, call, "8 liveness: no fault makes an atomic swap fail the races of ready");
         if scenario.faults.is_empty() {
             let is_ready = !matches!(call.result, Some(Err(CallError::NotReady(_))))
                 || call.action.ms < Some(600)

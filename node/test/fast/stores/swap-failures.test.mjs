@@ -140,7 +140,8 @@ for (const [build, { onWarning, shared, swapStore }] of builds) {
     await limiter.ready(60_000);
     const { load, swap } = calls;
     await limiter.ready(60_000);
-    assert.deepEqual([load + swap, calls.load + calls.swap], [7 + 4, 7 + 4 + 4]);
+    const ofRaces = 2 + 8 * 2;
+    assert.deepEqual([load + swap, calls.load + calls.swap], [7 + 4 + ofRaces, 7 + 4 + ofRaces + 4]);
   });
 
   for (const [title, change, message] of [
@@ -183,5 +184,17 @@ for (const [build, { onWarning, shared, swapStore }] of builds) {
       () => limiter.ready(100).catch(String),
       (message) => /swap returned undefined, must return true/.test(message),
     );
+  });
+
+  test(`${build}: ready rejects a swap that reads and then writes`, async () => {
+    const rows = new Map();
+    async function swap(key, old, next) {
+      if ((rows.get(key) ?? null) !== old) return false;
+      if (old !== null) await turn();
+      rows.set(key, next);
+      return true;
+    }
+    const store = swapStore({ load: (key) => rows.get(key), swap });
+    await assert.rejects(shared("1/day", { name: "api", store, deadlineMs }).ready(60_000), /swap must be atomic/);
   });
 }
