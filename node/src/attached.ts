@@ -62,6 +62,8 @@ export const attached: Omit<Realm, "lastCopyId"> & {
   readonly copyId: number;
   /** Whether a call of `disableLimits` with `everything` is in effect. */
   isAllDisabled?: boolean;
+  /** Whether a store over the user's functions was created, so that the engine's code for stores is loaded. */
+  hasClientStores?: boolean;
   /** The concurrency limits in memory, with or without middleware. */
   places?: Set<Weak<Places>>;
   lastLeaseId: number;

@@ -369,6 +369,8 @@ class _Handle:
     def _undo(self, key: Key, decision: Decision) -> int | _Call[int]: ...
     def _shares_counters(self, other: _Handle) -> bool:
         """Whether both limiters are known to share their counters."""
+    def _clear_local_state(self) -> None:
+        """Clears what this process remembers of the limiter's store."""
     def _disabled(self) -> Any:
         """Returns a copy that allows every call, for a public class to wrap."""
     def _view(self, policies: str | Policy | Iterable[Policy]) -> Any: ...
@@ -473,6 +475,9 @@ class _Outbox(Generic[_T]):
     """The job queue of one user-supplied store. A thread takes the jobs that it posted."""
 
     def __new__(cls, max_concurrency: int | None = None) -> Self: ...
+    def clear_local_state(self) -> None:
+        """Clears what this process remembers of the limits in this Redis client or swap store."""
+
     def take(self) -> _T | None:
         """Returns this thread's next job: a command to send, a background call to finish, or a function to call."""
 

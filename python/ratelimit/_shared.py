@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 from ._cluster import Cluster
 from ._handle import Handle, Key
 from ._limiter import Clock
+from ._local_state import track_local_state
 from ._ratelimit import (
     DEFAULT_DEADLINE_MS,
     DEFAULT_MAX_IDENTITIES,
@@ -84,6 +85,8 @@ class SharedLimiter(Handle):
         self._opened_with = options.get("store"), options.get("max_identities", DEFAULT_MAX_IDENTITIES), text
         self._clients = (store,) if isinstance(store, ClientStore) else ()
         self._function = store if isinstance(store, StoreFunction) else None
+        if self._function is not None:
+            track_local_state(self)
 
     @property
     def name(self) -> str:

@@ -29,6 +29,7 @@ class ClientStore(ABC):
     """What an error message calls it."""
     _native: "_Outbox[Any] | _Swaps"
     """What the native module gets as the option `store`."""
+    _outbox: "_Outbox[Any]"
 
     def __init__(self, max_concurrency: int, is_async: bool) -> None:
         if type(max_concurrency) is not int or not 1 <= max_concurrency <= MAX_CONCURRENCY:
@@ -36,6 +37,9 @@ class ClientStore(ABC):
             raise error(f"max_concurrency is {max_concurrency!r}, must be an integer from 1 to {MAX_CONCURRENCY}")
         self._max_concurrency = max_concurrency
         self._is_async = is_async
+
+    def _clear_local_state(self) -> None:
+        self._outbox.clear_local_state()
 
     @abstractmethod
     def _run_jobs(self, stores: "Stores") -> bool:

@@ -5,6 +5,7 @@ from contextlib import suppress
 from contextvars import Context
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from ._local_state import track_local_state
 from ._ratelimit import _DEFAULT_MAX_SWAPS, _Call, _Outbox, _SwapJob, _Swaps
 from ._store import NEEDS_AWAIT, ClientStore, is_async
 from ._swap_functions import SwapFunctions
@@ -43,6 +44,7 @@ class SwapStore(ClientStore):
         self._native = _Swaps(self._outbox, self._is_async, max_concurrency)
         if not self._is_async:
             self._threads = SwapThreads(self._native, self._functions)
+        track_local_state(self)
 
     def __del__(self) -> None:
         if self._threads:
@@ -97,7 +99,7 @@ def swap_store(load: Load, swap: Swap, *, max_concurrency: int = _DEFAULT_MAX_SW
             None means absent. It returns True if it has written, and False if it has written nothing. `expires_at_ms`
             is a Unix time. It must be async if `load` is.
         max_concurrency: The maximum number of function calls in flight, 1 to 65,535. Keep it below the size of your
-            connection pool. Defaults to 8.
+            connection pool. With 1, `ready()` cannot test that `swap` is atomic. Defaults to 8.
 
     Returns:
         A value for the `store` option of `shared`, `Concurrency` or `RateLimit`.

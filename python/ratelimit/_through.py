@@ -5,6 +5,7 @@ from contextlib import contextmanager, suppress
 from inspect import isawaitable, iscoroutine
 from typing import TYPE_CHECKING, Any
 
+from ._local_state import track_local_state
 from ._ratelimit import _Call, _Command, _Outbox
 from ._store import NEEDS_AWAIT, ClientStore, describe, is_async
 from ._waiting.sleep import Stores, finish
@@ -31,6 +32,8 @@ class RedisThrough(ClientStore):
         super().__init__(max_concurrency, is_async(send))
         self._send = send
         self._outbox: _Outbox[_Command | _Call[Any]] = _Outbox(max_concurrency)
+        if self._is_async:
+            track_local_state(self)
         self._native = self._outbox
 
     def _run_jobs(self, stores: Stores) -> bool:

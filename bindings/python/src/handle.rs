@@ -89,6 +89,15 @@ impl Handle {
         Ok(Handle { opening: Opening::now(opened.with_handle(py, view)), views: self.views.clone_ref(py) })
     }
 
+    /// Clears what this process remembers of the limiter's store.
+    fn _clear_local_state(&self) {
+        crate::exit::protect_thread();
+        // The instance of a subclass can outlive its failure to open.
+        if let Ok(opened) = self.opening.get() {
+            opened.handle.clear_local_state();
+        }
+    }
+
     /// Returns a copy that allows every call, for a public class to wrap.
     fn _disabled(&self, py: Python<'_>) -> PyResult<Handle> {
         let opened = self.opening.get()?;

@@ -52,6 +52,12 @@ impl Outbox {
         Outbox { state: Arc::new(Mutex::new(State::new(max_concurrency))), max_concurrency, id }
     }
 
+    /// Clears what this process remembers of the limits in this Redis client or swap store.
+    fn clear_local_state(&self) {
+        crate::exit::protect_thread();
+        ratelimit_any::Options::new().clear_local_state(&format!("{}/", self.id), |_| true);
+    }
+
     /// Returns this thread's next job: a command to send, a background call to finish, or a function to call.
     fn take(&self) -> Option<Job> {
         let mut state = self.lock();

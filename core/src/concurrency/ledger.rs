@@ -242,6 +242,11 @@ impl Extension for Arc<Ledger> {
     fn holds_counts(&self, now_ms: u64) -> bool {
         self.reserved.has_unexpired(now_ms)
     }
+
+    fn clear(&self) {
+        self.outage.end();
+        self.invalidate();
+    }
 }
 
 #[cfg(feature = "std")]

@@ -224,6 +224,9 @@ pub trait Backend: Shared {
         None
     }
 
+    /// Forgets what it remembers of the stored data, because a test has deleted that.
+    fn clear_local_state(&self) {}
+
     /// Returns the store itself, if it is a limiter in this process. Such a store wakes its waiters itself.
     fn as_limiter(&self) -> Option<&Limiter> {
         None

@@ -54,6 +54,13 @@ struct State {
     sweep_at_ms: u64,
 }
 
+impl State {
+    fn begin_clear(&mut self) {
+        self.unconfirmed.retain(|_| false);
+        self.table.update_all(|entry| entry.begin_reset(self.sequence));
+    }
+}
+
 /// What a result means for the blocks in the fallback.
 pub(super) enum BlockChange {
     None,
@@ -200,6 +207,14 @@ impl DenyCache {
         }
     }
 
+    /// Forgets all denials and blocks, and outdates the requests in flight.
+    pub(super) fn clear(&self) {
+        self.update(|state| {
+            state.sequence += 1;
+            state.begin_clear();
+        });
+    }
+
     /// Removes what has expired, at most once a second.
     pub(super) fn sweep(&self, now_ms: u64) {
         self.update(|state| self.sweep_locked(state, now_ms));
@@ -245,10 +260,7 @@ impl DenyCache {
                 let applies = |until_ms: &u64| is_read && ticket.has_fallback && ticket.sent_ms < *until_ms;
                 ticket.blocked_until_ms = entry.unconfirmed_until_ms.filter(applies);
             }),
-            (None, Operation::Clear) => {
-                state.unconfirmed.retain(|_| false);
-                state.table.update_all(|entry| entry.begin_reset(ticket.number));
-            }
+            (None, Operation::Clear) => state.begin_clear(),
             (None, _) => {}
         }
     }

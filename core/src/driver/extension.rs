@@ -26,6 +26,9 @@ use core::task::Waker;
 pub(crate) trait Extension: Any + Shared {
     /// Returns whether forgetting this state, while the limit has no handle, could change a decision.
     fn holds_counts(&self, now_ms: u64) -> bool;
+
+    /// Forgets this state, because a test has emptied the store.
+    fn clear(&self);
 }
 
 /// A request that only the store can answer. It has no deny cache, fallback or stats.

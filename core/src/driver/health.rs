@@ -304,6 +304,16 @@ impl Health {
         }
     }
 
+    /// Forgets all evidence, which closes the breaker, and drops the queued rollbacks.
+    pub(super) fn clear(&self) {
+        self.rollbacks.clear();
+        self.load.clear();
+        let mut state = self.state.lock();
+        *state = State { epoch: state.epoch + 1, ..State::default() };
+        self.is_troubled.store(0, Ordering::Relaxed);
+        self.late_latency_ms.store(0, Ordering::Relaxed);
+    }
+
     /// Keeps an error for the next warning, and counts no failure.
     pub fn note(&self, cause: &str) {
         self.state.lock().last_error = Some(cause.into());

@@ -95,6 +95,11 @@ impl LateGrants {
         Some(Unused { grant: Decision { cost: decision.cost, ..entry.grant? }, is_refund: entry.is_refunded })
     }
 
+    pub(super) fn clear(&self) {
+        // Their holds are dropped without the lock.
+        let _entries = core::mem::take(&mut *self.entries.lock());
+    }
+
     #[inline]
     pub(super) fn sweep(&self, now_ms: u64) {
         if (1..=now_ms).contains(&self.sweep_at_ms.load(Ordering::Relaxed)) {

@@ -1,6 +1,6 @@
 //! What the handles of one limit share in a process.
 
-use super::backend::{Backend, Transport};
+use super::backend::{Backend, Capabilities, Transport};
 use super::deny_cache::DenyCache;
 use super::extension::Extension;
 use super::health::Health;
@@ -44,6 +44,7 @@ pub struct Limit {
     pub(super) extension: Once<Box<dyn Extension>>,
     /// The local fallback. It is created at its first use.
     local: Once<Option<Limiter>>,
+    can_clear_store: bool,
 }
 
 impl Limit {
@@ -56,7 +57,8 @@ impl Limit {
         max_waiters: u32,
         clock: Clock,
     ) -> Result<Arc<Limit>, Error> {
-        let shards = if let Transport::Shards(count @ 2..) = backend.profile().transport { count } else { 0 };
+        let profile = backend.profile();
+        let shards = if let Transport::Shards(count @ 2..) = profile.transport { count } else { 0 };
         Ok(Arc::new(Limit {
             name: name.into(),
             rules: ViewRules::new(Records::new(policies)?),
@@ -70,6 +72,7 @@ impl Limit {
             warnings: Warnings::default(),
             extension: Once::new(),
             local: Once::new(),
+            can_clear_store: profile.has_clear && profile.capabilities != Capabilities::OnlyCounts,
         }))
     }
 
@@ -83,6 +86,33 @@ impl Limit {
         self.used_local().is_some_and(has_keys)
             || self.deny_cache.holds_any(now_ms)
             || self.extension.get().is_some_and(|extension| extension.holds_counts(now_ms))
+    }
+
+    /// Returns whether its store supports `clear`.
+    pub fn can_clear_store(&self) -> bool {
+        self.can_clear_store
+    }
+
+    /// Forgets all that this process has learned of the store or decided without it, for a test that empties the store
+    /// by itself. It sends nothing, and cancels no request. `backend` is `None` if the limit is closed.
+    pub fn clear_local_state(&self, backend: Option<&dyn Backend>) {
+        self.deny_cache.clear();
+        *self.backoff.lock() = Backoff::default();
+        if let Some(local) = self.used_local() {
+            local.clear();
+        }
+        for health in self.shards.iter().chain([&self.health]) {
+            health.clear();
+        }
+        if let Some(backend) = backend {
+            backend.clear_local_state();
+        }
+        // These wake waiting calls, so they come last.
+        self.late_grants.clear();
+        if let Some(extension) = self.extension.get() {
+            extension.clear();
+        }
+        self.queue.wake_all();
     }
 
     pub(super) fn local(&self, max_identities: u64) -> Option<&Limiter> {

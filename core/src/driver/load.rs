@@ -164,6 +164,12 @@ impl Load {
         }
     }
 
+    /// Forgets the backlog and the latencies. Requests in flight keep their numbers, and count as overtaken.
+    pub(super) fn clear(&self) {
+        let mut state = self.0.lock();
+        *state = State { sent: state.sent, answered: state.sent, ..State::default() };
+    }
+
     /// Returns the number of the newest request that has a reply.
     pub(super) fn answered(&self) -> u64 {
         self.0.lock().answered

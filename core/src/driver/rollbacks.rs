@@ -69,6 +69,11 @@ impl Rollbacks {
         self.send_while_room(load);
     }
 
+    pub(super) fn clear(&self) {
+        // Dropped without the lock, because each may be the last owner of a handle.
+        let _queued = core::mem::take(&mut self.0.lock().queued);
+    }
+
     pub(super) fn has_queued(&self) -> bool {
         self.0.lock().queued.back().is_some_and(|newest| !newest.has_expired())
     }

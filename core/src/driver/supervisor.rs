@@ -227,6 +227,11 @@ impl Supervisor {
         self.limit.queue.wake_everyone();
     }
 
+    /// See [`Limit::clear_local_state`].
+    pub fn clear_local_state(&self) {
+        self.limit.clear_local_state(Some(&*self.backend));
+    }
+
     pub fn is_closed(&self) -> bool {
         self.original().closed.load(Ordering::SeqCst) != 0
     }

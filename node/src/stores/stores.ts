@@ -1,4 +1,5 @@
 // Stores that are reached through a user-supplied function. Their logic is in the engine.
+import { attached } from "../attached.js";
 import { integer, show, wrongType } from "../engine/error.js";
 import { bytesOf } from "../engine/key.js";
 import { withRecords, withStores } from "../engine/parts.js";
@@ -48,6 +49,7 @@ export class ClientStore {
 const stores = new WeakMap<object, Record<string, ClientStore>>();
 
 export function storeOf(given: object, kind: string, open: Open, sender: Sender, source = String(given)): ClientStore {
+  attached.hasClientStores = true;
   const byKind = stores.get(given) ?? {};
   stores.set(given, byKind);
   return (byKind[kind] ??= new ClientStore(open, watched(source, sender)));

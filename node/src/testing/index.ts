@@ -22,6 +22,9 @@ function isEverything(options: TestOptions): boolean {
 /**
  * Resets the counters of all middleware, including those in a shared store, which other processes may be using.
  *
+ * It cannot empty a swap store or the table of an increment function, so do that first. It clears what this thread
+ * remembers of such stores, such as cached denials and the local fallback.
+ *
  * For each plan function, it remembers up to 1,024 garbage-collected limiters whose counters are still in a store. If
  * the function builds a new limiter for each customer and exceeds that, it warns. Keep such limiters in a `Map`.
  *

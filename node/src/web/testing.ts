@@ -63,6 +63,16 @@ function* inUse(): Generator<[limiter: { clear?(): unknown }, Registered]> {
   }
 }
 
+/** Clears the deny caches, fallbacks and circuit breakers of the stores that have no `clear`. */
+function clearLocalState(): void {
+  for (const reference of [...attached.copies]) {
+    const copy = reference.deref();
+    if (!copy?.attached.hasClientStores) continue;
+    copy.engine.clearLocalState();
+    copy.drainEvents();
+  }
+}
+
 /** The helpers declare no parameter, because test runners pass their own to a hook that has one. */
 function rejectEverything(options: { readonly everything?: unknown } | undefined): void {
   if (options?.everything) misuse("everything", 'everything needs another import: take this function from "ratelimit-rs/testing"');
@@ -84,9 +94,13 @@ export function disableLimits(): () => void {
  * Resets the counters of all rate limit middleware, for tests.
  *
  * This also clears their counters in a shared store, which other processes may be using.
+ *
+ * It cannot empty a swap store or the table of an increment function, so do that first. It clears what this thread
+ * remembers of such stores, such as cached denials and the local fallback.
  */
 export async function clearLimits(): Promise<void> {
   rejectEverything(arguments[0]);
+  clearLocalState();
   for (const [limiter, registered] of inUse()) {
     if (limiter.clear === undefined || registered.countsOnly) {
       warn("not_cleared", NOT_CLEARED);

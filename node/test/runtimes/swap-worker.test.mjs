@@ -137,3 +137,18 @@ for (const compatibilityDate of ["2026-04-01", "2024-09-23"]) {
     });
   });
 }
+
+test("a middleware's clearLimits empties the fallback without the WebAssembly file of the test helpers", async (context) => {
+  const program = `import { shared, swapStore } from "ratelimit-rs";
+    import { clearLimits } from "ratelimit-rs/fetch";
+    const down = () => Promise.reject(new Error("no database"));
+    export default {
+      async fetch() {
+        await clearLimits();
+        const limiter = shared("sliding 1/day", { name: "api", store: swapStore({ load: down, swap: down }) });
+        return Response.json([(await limiter.check("ada")).allowed, (await limiter.check("ada")).allowed]);
+      },
+    };`;
+  const { json } = await startWorker(context, program);
+  for (let round = 0; round < 2; round++) assert.deepEqual(await json("/"), [true, false]);
+});

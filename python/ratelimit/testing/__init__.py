@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any
 # pytest imports this module at every start. `ratelimit.web` is imported on use, because it needs a file that
 # uninstalling the older `ratelimit` package deletes.
 from .. import _process  # noqa: F401  Warns of that.
+from .._local_state import clear_local_state
 from .._ratelimit import ManualClock, _clear_memory, _disable_all, _set_clock
 
 if TYPE_CHECKING:
@@ -98,7 +99,8 @@ def clear_limits(*, everything: bool = False) -> None:
     It also resets their names on `memory://` after they were collected. It spares a store that a group has left, and
     that of a disabled group unless the group has checked a limit there.
 
-    Swap stores, function stores and async Redis clients cannot be cleared this way; they are skipped with a warning.
+    It cannot empty a swap store, a function store or Redis behind an async client, and warns of that. Empty those
+    first. It clears what this process remembers of them, such as cached denials and the local fallback.
 
     It remembers up to 1,024 garbage-collected limiters whose counters are still in a store, separately for each plan
     function, each `Limits` group and `memory://`. If a plan function builds a new limiter for each customer and exceeds
@@ -113,6 +115,7 @@ def clear_limits(*, everything: bool = False) -> None:
 
     for group in list(groups):
         group._open_for_clearing()
+    clear_local_state()
     if everything:
         _clear_memory()
         _free_places(with_own_clock=True)

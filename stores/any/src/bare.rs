@@ -2,6 +2,7 @@
 
 use crate::options::Options;
 use crate::source::{OpenBackend, OpenRequest, Source};
+use crate::testing::KnownLimit;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -59,6 +60,13 @@ impl Host {
     /// Returns the counters of all `memory://` limits.
     pub(crate) fn memory_limits(&self) -> Vec<Arc<Limiter>> {
         self.limits.borrow().iter().filter_map(|entry| entry.memory.clone()).collect()
+    }
+
+    /// Returns the limits in the binding's stores. Here each engine has its own host, so no prefix has to tell them apart.
+    pub(crate) fn binding_limits(&self, _prefix: &str) -> Vec<KnownLimit> {
+        let limits = self.limits.borrow();
+        let stored = limits.iter().filter(|entry| entry.memory.is_none());
+        stored.map(|entry| (Arc::clone(&entry.limit), Some(Arc::clone(&entry.backend)))).collect()
     }
 
     pub(crate) fn clock(&self) -> Clock {

@@ -4,6 +4,7 @@ use crate::address::StoreUrl;
 use crate::options::warn_of_misplaced_options;
 use crate::process::Host;
 use crate::source::{OpenBackend, OpenRequest};
+use crate::testing::KnownLimit;
 use arc_swap::ArcSwap;
 use ratelimit_core::driver::{Backend, Limit, Supervisor};
 use ratelimit_core::{Limiter, Policy};
@@ -108,6 +109,16 @@ impl Host {
             _ => None,
         };
         with(|registry| registry.limits.values().filter_map(in_memory).collect())
+    }
+
+    /// Returns the limits in the binding's stores whose identity starts with `prefix`.
+    pub(crate) fn binding_limits(&self, prefix: &str) -> Vec<KnownLimit> {
+        // The space is that of `Options::backend`.
+        let prefix = format!(" {prefix}");
+        with(|registry| {
+            let matching = registry.limits.iter().filter(|(id, _)| id.0.starts_with(&prefix));
+            matching.map(|(_, entry)| (Arc::clone(&entry.limit), entry.counts.as_ref().map(Counts::backend))).collect()
+        })
     }
 }
 

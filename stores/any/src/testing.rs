@@ -4,9 +4,12 @@ use crate::handle::{Handle, Kind};
 use crate::options::Options;
 use crate::system::{Stored, Views};
 use alloc::sync::{Arc, Weak};
-use ratelimit_core::driver::{Backend, CallError, Supervisor, decimal};
+use ratelimit_core::driver::{Backend, CallError, Limit, Supervisor, decimal};
 use ratelimit_core::queue::Permits;
 use ratelimit_core::{Clock, Limiter};
+
+/// A limit, with its backend unless that is closed.
+pub(crate) type KnownLimit = (Arc<Limit>, Option<Arc<dyn Backend>>);
 
 #[doc(hidden)]
 impl Handle {
@@ -31,6 +34,13 @@ impl Handle {
         })
     }
 
+    /// Clears what this process remembers of the limit's store.
+    pub fn clear_local_state(&self) {
+        if let Kind::Stored(stored) = &self.0 {
+            stored.with(|supervisor| supervisor.clear_local_state());
+        }
+    }
+
     /// Returns a weak reference to the limiter if there is no store.
     #[must_use]
     pub fn weak_memory(&self) -> Option<Weak<Limiter>> {
@@ -52,5 +62,16 @@ impl Options {
     #[doc(hidden)]
     pub fn clear_memory(&self) {
         self.host.memory_limits().iter().for_each(|limiter| limiter.clear());
+    }
+
+    /// Clears what this process remembers of the [binding's stores](Options::backend) whose identity starts with `prefix`.
+    /// It reaches limits that have no handle too, because the next handle would inherit their state.
+    #[doc(hidden)]
+    pub fn clear_local_state(&self, prefix: &str, includes: fn(&Limit) -> bool) {
+        for (limit, backend) in self.host.binding_limits(prefix) {
+            if includes(&limit) {
+                limit.clear_local_state(backend.as_deref());
+            }
+        }
     }
 }

@@ -122,6 +122,13 @@ impl Engine {
         records::apply(&message, record.into(), now_ms)
     }
 
+    /// Clears what this engine remembers of the stores that have no `clear`, for the middleware's test helper.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn clear_local_state(&self) {
+        let stores = self.stores();
+        stores.defaults.clear_local_state(&(decimal(stores.number) + "/"), |limit| !limit.can_clear_store());
+    }
+
     /// Returns the next request: its ID, its sender and its arguments. It is empty if there is none.
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn next_request(&self) -> Vec<String> {

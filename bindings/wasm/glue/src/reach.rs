@@ -32,7 +32,7 @@ pub const PARTS: [Part; 12] = [
     Part {
         name: "stores",
         parent: WAITING,
-        methods: "at_url in_counter in_records next_request expect_late_replies reply ready",
+        methods: "at_url in_counter in_records next_request expect_late_replies reply ready clear_local_state",
     },
     Part { name: "records", parent: STORES, methods: "apply_to_record" },
     Part { name: "redis", parent: STORES, methods: "in_redis" },

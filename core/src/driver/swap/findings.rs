@@ -46,6 +46,10 @@ impl Findings {
         }
     }
 
+    pub(super) fn clear(&self) {
+        *self.0.lock() = State::default();
+    }
+
     pub(super) fn take_warning(&self) -> Option<&'static str> {
         self.0.lock().warning.take()
     }

@@ -136,6 +136,10 @@ impl Backend for SwapBackend {
         }
         Some(Box::pin(race::race(Arc::clone(&self.queue), Arc::clone(&self.functions))))
     }
+
+    fn clear_local_state(&self) {
+        self.findings.clear();
+    }
 }
 
 impl fmt::Debug for SwapBackend {

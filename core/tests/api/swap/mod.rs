@@ -6,6 +6,7 @@
 mod atomicity;
 mod failures;
 mod format;
+mod local_state;
 mod races;
 mod ready;
 mod renewals;
