@@ -88,6 +88,8 @@ BUILDS = {
     "build-npm-oldest": build(npm_ci("--include=dev", "for-tests", directory="node/test/oldest"), needs="node"),
     "build-packaging": build(npm_ci("--include=dev", "for-tests", directory="node/test/packaging"), needs="node"),
     "build-peers": build(npm_ci("", "for-tests", directory="tests/peers/javascript"), needs="node"),
+    # better-sqlite3 comes with its binaries, but npm would run node-gyp.
+    "build-databases": build(npm_ci("--ignore-scripts", "for-tests", directory="tests/databases"), needs="node"),
     "build-runtimes": build(npm_ci("--include=dev", "for-tests", directory="node/test/runtimes"), needs="node"),
     # The addon as it is published. With glibc, Zig links it against an old version.
     "build-addon": build(
@@ -193,7 +195,7 @@ REST = {
     "test-databases": Step(
         f'{NO_EXTRA_CAS}export NODE_WITH_SQLITE="$({{ {tools.NODE_WITH_SQLITE}; }} 2>/dev/null)"\n'
         + pytest("../tests/databases -m 'not mongodb'"),
-        "build-wheel build-venv-all build-npm",
+        "build-wheel build-venv-all build-npm build-databases",
         "mariadbd memcached node-sqlite",
     ),
     "test-wasi": Step(

@@ -15,6 +15,13 @@ Give the limiter a database alias of its own, so that its timeouts do not apply 
             "init_command": "SET innodb_lock_wait_timeout = 1",
         },
     }
+
+Test the store at the end of wsgi.py or asgi.py. In `AppConfig.ready`, it would stop the migration that creates the
+table:
+
+    ratelimit.shared("1/second", name="ready", store=store).ready()
+
+Under gevent use PyMySQL, because mysqlclient blocks the whole process.
 """
 
 import time
@@ -53,6 +60,16 @@ store = ratelimit.swap_store(load, swap)
 
 
 def delete_expired() -> None:
-    """Run this every few minutes. At Django's isolation level, READ COMMITTED, it locks only the expired rows."""
+    """Run this every few minutes. It deletes in batches by primary key, so that it locks few rows."""
+    select = "SELECT k FROM ratelimit WHERE k > %s AND expires_at_ms < %s ORDER BY k LIMIT 500"
+    delete = "DELETE FROM ratelimit WHERE k IN %s AND expires_at_ms < %s"  # A check may have renewed a key since.
+    now_ms = int(time.time() * 1000)
+    last_key = ""
     with connection.cursor() as cursor:
-        cursor.execute("DELETE FROM ratelimit WHERE expires_at_ms < %s", [int(time.time() * 1000)])
+        while True:
+            cursor.execute(select, [last_key, now_ms])
+            keys = tuple(key for (key,) in cursor.fetchall())
+            if not keys:
+                return
+            cursor.execute(delete, [keys, now_ms])
+            last_key = keys[-1]

@@ -4,28 +4,23 @@ Memcached deletes expired keys by itself. It also evicts keys when it is full, w
 """
 
 import os
-import threading
 
-from pymemcache.client.base import Client
+from pymemcache.client.base import PooledClient
 
 import ratelimit
 
 SERVER = os.environ["RATELIMIT_MEMCACHED"]
 
+# With pymemcache's default, `add` returns True without waiting for the result.
+client = PooledClient(SERVER, default_noreply=False, no_delay=True, connect_timeout=2, timeout=2)
 
-class PerThread(threading.local):
-    """A client for each thread. A pool's sockets would be shared with the workers after a fork."""
-
-    def __init__(self) -> None:
-        # With pymemcache's default, `add` returns True without waiting for the result.
-        self.client = Client(SERVER, default_noreply=False, no_delay=True, connect_timeout=2, timeout=2)
-
-
-thread = PerThread()
+# A forked worker must not use its parent's sockets.
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=client.close)
 
 
 def load(key: str) -> str | None:
-    value = thread.client.get(key)
+    value = client.get(key)
     return None if value is None else value.decode()
 
 
@@ -34,9 +29,9 @@ def swap(key: str, old: str | None, new: str, expires_at_ms: int) -> bool:
     if expire >= 2**31:
         expire = 0  # Never. A time after 2038 would overflow, and delete the key at once.
     if old is None:
-        return bool(thread.client.add(key, new, expire))
-    value, token = thread.client.gets(key)
-    return value == old.encode() and bool(thread.client.cas(key, new, token, expire))
+        return bool(client.add(key, new, expire))
+    value, token = client.gets(key)
+    return value == old.encode() and bool(client.cas(key, new, token, expire))
 
 
 store = ratelimit.swap_store(load, swap)

@@ -12,7 +12,6 @@ client: MongoClient[dict[str, str | DatetimeMS]] = MongoClient(
     os.environ["RATELIMIT_MONGODB"],
     connect=False,  # Each worker connects after its fork.
     readPreference="primary",  # A secondary can return an old value.
-    retryWrites=False,  # A swap is never resent.
     timeoutMS=2000,
     w="majority",  # A failover can roll back other writes.
 )

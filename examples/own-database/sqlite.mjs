@@ -28,9 +28,19 @@ export const store = swapStore({
     const { changes } = old === null ? insert.run(next, expiresAtMs, key) : update.run(next, expiresAtMs, key, old);
     return changes === 1;
   },
+  maxConcurrency: 1, // The driver blocks the process, so the waits of several keys for a lock would add up.
 });
 
-/** Call it periodically, such as once an hour. */
+/** Call it every few minutes. It deletes in batches, so that it holds the write lock only briefly. */
 export function deleteExpired() {
-  db.prepare("DELETE FROM ratelimit WHERE expires_at_ms < ?").run(Date.now());
+  const find = db.prepare("SELECT k FROM ratelimit WHERE k > ? AND expires_at_ms < ? ORDER BY k LIMIT 500");
+  const remove = db.prepare("DELETE FROM ratelimit WHERE k IN (SELECT value FROM json_each(?)) AND expires_at_ms < ?");
+  const nowMs = Date.now();
+  let lastKey = "";
+  for (;;) {
+    const keys = find.all(lastKey, nowMs).map((row) => row.k);
+    if (keys.length === 0) return;
+    remove.run(JSON.stringify(keys), nowMs); // A check may have renewed a key since.
+    lastKey = keys.at(-1);
+  }
 }

@@ -3,6 +3,7 @@
 Set RATELIMIT_SQLITE to a file of its own. SQLite has one writer at a time, so your transactions would block checks.
 """
 
+import json
 import os
 import sqlite3
 import time
@@ -66,6 +67,12 @@ def create_table() -> None:
 
 
 def delete_expired() -> None:
-    """Run this every few minutes."""
+    """Run this every few minutes. It deletes in batches, so that it holds the write lock only briefly."""
+    select = "SELECT k FROM ratelimit WHERE k > ? AND expires_at_ms < ? ORDER BY k LIMIT 500"
+    delete = "DELETE FROM ratelimit WHERE k IN (SELECT value FROM json_each(?)) AND expires_at_ms < ?"
+    now_ms = int(time.time() * 1000)
+    last_key = ""
     with connect() as db:
-        db.execute("DELETE FROM ratelimit WHERE expires_at_ms < ?", [int(time.time() * 1000)])
+        while keys := [key for (key,) in db.execute(select, [last_key, now_ms])]:
+            db.execute(delete, [json.dumps(keys), now_ms])  # A check may have renewed a key since.
+            last_key = keys[-1]

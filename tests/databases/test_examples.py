@@ -54,3 +54,23 @@ def test_a_forked_child_locks_the_sqlite_file_itself(tmp_path: Path) -> None:
     environment = {**os.environ, "RATELIMIT_SQLITE": str(tmp_path / "limits.db")}
     output = subprocess.check_output([sys.executable, "-c", program], cwd=EXAMPLES, env=environment, text=True)
     assert output == "True\n"
+
+
+@pytest.mark.usefixtures("memcached")
+def test_memcached_under_gevent_after_a_preload() -> None:
+    # As gunicorn does: import, fork, and only then patch.
+    program = """if True:
+        import os, memcached_store, ratelimit
+        memcached_store.client.timeout = memcached_store.client.connect_timeout = 120
+        limiter = ratelimit.shared("sliding 3/hour", name="gevent", store=memcached_store.store, deadline_ms=120_000)
+        limiter.ready(120)
+        if os.fork() == 0:
+            inherited = len(memcached_store.client.client_pool.free)
+            from gevent import monkey, pool
+            monkey.patch_all()
+            made = pool.Pool(10).map(limiter.check, list(range(10)) * 6)
+            print(inherited, sum(each.allowed for each in made), sum(each.degraded for each in made), flush=True)
+            os._exit(0)
+        os.wait()
+    """
+    assert subprocess.check_output([sys.executable, "-c", program], cwd=EXAMPLES, text=True) == "0 30 0\n"

@@ -4,6 +4,7 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from types import ModuleType
 from typing import Any, TypeVar
 
@@ -74,3 +75,12 @@ def test_cleanup_under_traffic_loses_no_count(database: str, request: pytest.Fix
     tally.assert_exactly(3 * len(KEYS))
     patiently(example.delete_expired)
     assert check_all(limiter(example.store), KEYS, threads=4).allowed <= 3 * len(KEYS) - tally.allowed
+
+
+@pytest.mark.parametrize("database", ["sqlite", "mariadb"])
+def test_one_cleanup_deletes_more_than_a_batch(database: str, request: pytest.FixtureRequest) -> None:
+    example, keys = request.getfixturevalue(database), sorted(new_name() for _ in range(501))
+    for key in keys:
+        patiently(partial(example.swap, key, None, "00", 0))
+    example.delete_expired()
+    assert patiently(lambda: [example.load(keys[0]), example.load(keys[-1])]) == [None, None]

@@ -9,9 +9,9 @@ from types import ModuleType
 import pymysql
 import pytest
 import ratelimit
-from counting import attempts, new_name
+from counting import LIMIT_S, attempts, new_name
 from django.db import connection
-from pymemcache.client.base import Client
+from pymemcache.client.base import PooledClient
 
 Load = Callable[[str], str | None]
 Swap = Callable[[str, str | None, str, int], bool]
@@ -34,17 +34,13 @@ def assert_rejected(load: Load, swap: Swap, promise: str) -> None:
 
 
 def test_pymemcache_with_its_default_noreply(memcached: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
-    class PerThread(threading.local):
-        def __init__(self) -> None:
-            self.client = Client(memcached.SERVER)
-
     def swap(key: str, old: str | None, new: str, expires_at_ms: int) -> bool:
         has_swapped: bool = memcached.swap(key, old, new, expires_at_ms)
         # Waits for the write. Otherwise the promise that breaks first would depend on timing.
         memcached.load(key)
         return has_swapped
 
-    monkeypatch.setattr(memcached, "thread", PerThread())
+    monkeypatch.setattr(memcached, "client", PooledClient(memcached.SERVER))
     assert_rejected(memcached.load, swap, IS_UNIQUE)
 
 
@@ -63,7 +59,7 @@ def test_a_clock_ten_minutes_behind_the_server(memcached: ModuleType) -> None:
 
 
 def test_an_unconditional_write(memcached: ModuleType) -> None:
-    assert_rejected(memcached.load, lambda key, _old, new, _ms: memcached.thread.client.set(key, new), IS_UNIQUE)
+    assert_rejected(memcached.load, lambda key, _old, new, _ms: memcached.client.set(key, new), IS_UNIQUE)
 
 
 def test_a_swap_that_returns_nothing(memcached: ModuleType) -> None:
@@ -106,3 +102,23 @@ def test_a_mistake_in_mariadb(name: str, columns: str, promise: str) -> None:
     connection.cursor().execute(f"CREATE TABLE {name} ({columns})")
     table = Table(name, autocommit=name != "no_autocommit")
     assert_rejected(table.load, table.swap, promise)
+
+
+@pytest.mark.usefixtures("mariadb")
+def test_a_select_followed_by_an_update() -> None:
+    connection.cursor().execute("CREATE TABLE not_atomic (k VARCHAR(191) PRIMARY KEY, v MEDIUMTEXT)")
+    table, both_have_read = Table("not_atomic", autocommit=True), threading.Barrier(2)
+
+    def swap(key: str, old: str | None, new: str, expires_at_ms: int) -> bool:
+        if old is None:
+            return table.swap(key, old, new, expires_at_ms)
+        if table.load(key) != old:
+            return False
+        # Only the races write values of this length. Without the barrier, the scheduler decides whether they overlap.
+        if len(new) == 4:
+            both_have_read.wait(LIMIT_S)
+        return bool(table.cursor.execute("UPDATE not_atomic SET v = %s WHERE k = %s", [new, key]))
+
+    store = ratelimit.swap_store(table.load, swap)
+    with pytest.raises(ConnectionError, match="swap must be atomic"):
+        ratelimit.shared("5/minute", name=new_name(), store=store, deadline_ms=LIMIT_S * 1000).ready(LIMIT_S)

@@ -11,7 +11,12 @@ import { startWorker } from "./workerd.mjs";
 
 const examples = join(import.meta.dirname, "../../../examples/own-database");
 const modules = join(import.meta.dirname, "node_modules");
-const ADD_EXPIRED = "INSERT INTO ratelimit VALUES ('old', '00', unixepoch() * 1000 - 1000)";
+/** More than two batches of each cleanup. */
+const MANY = 2500;
+const addMany = (prefix, inMs) =>
+  `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${MANY}) ` +
+  `INSERT INTO ratelimit SELECT '${prefix}' || i, '00', unixepoch() * 1000 + ${inMs} FROM n`;
+const ADD_EXPIRED = addMany("old", -1000);
 const DENO = [join(modules, ".bin/deno"), "run", "--no-prompt", "--node-modules-dir=manual", "-ERW", "--unstable-kv"];
 // Node.js 20 has no node:sqlite, but Deno has.
 const WITH_SQLITE = isBuiltin("node:sqlite") ? [process.execPath] : DENO;
@@ -70,7 +75,7 @@ test("SQLite: processes share one limit, and only expired rows are deleted", asy
     const before = count();
     example.deleteExpired();
     return before - count();`);
-  assert.equal(deleted, 1);
+  assert.equal(deleted, MANY);
 });
 
 test("SQLite: a process starts while another one creates the file", async (context) => {
@@ -103,14 +108,18 @@ for (const [runtime, command] of [
 
 test("D1: 20 of 40 concurrent requests pass, and the cron trigger deletes only expired rows", async (context) => {
   const example = readFileSync(join(examples, "d1.mjs"), "utf8");
-  const [createTable] = /CREATE TABLE .*/.exec(example);
+  const schema = JSON.stringify(example.match(/CREATE .*/g).join("\n"));
   // The other routes stand for Wrangler and the cron trigger.
   const program = `${addLongDeadlines(example).replace("export default", "const worker =")}
     import { shared } from "ratelimit-rs";
     const limiter = shared("sliding 1/minute", { name: "other", store, deadlineMs: 60_000 });
     const routes = {
-      "/create": () => query("${createTable}").run().then(() => limiter.ready(60_000)),
+      "/create": () => env.DB.exec(${schema}).then(() => limiter.ready(60_000)),
       "/old": () => query("${ADD_EXPIRED}").run(),
+      "/live": () => query("${addMany("live", 3_600_000)}").run(),
+      "/costs": () => env.DB.batch([
+        query(INSERT, "00", 1, "key"), query(UPDATE, "01", 2, "key", "00"), query(DELETE, 3),
+      ]),
       "/cron": () => worker.scheduled(),
       "/rows": () => query("SELECT count(*) AS n FROM ratelimit").first("n"),
     };
@@ -134,5 +143,10 @@ test("D1: 20 of 40 concurrent requests pass, and the cron trigger deletes only e
   await json("/old");
   const rows = await json("/rows");
   await json("/cron");
-  assert.equal(await json("/rows"), rows - 1);
+  assert.equal(await json("/rows"), rows - MANY);
+
+  await json("/live");
+  const [insert, update, cleanup] = (await json("/costs")).map(({ meta }) => meta);
+  assert.deepEqual([insert.rows_written, update.rows_written], [2, 2], "the guide's figure for the free quota");
+  assert.ok(cleanup.rows_read < 10, `the cleanup has read ${cleanup.rows_read} rows`);
 });
