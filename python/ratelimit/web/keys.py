@@ -1,6 +1,7 @@
 """Key sources, which derive a request's key from its IP address, a header, a function, or several of these."""
 
 import functools
+import re
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeAlias, overload
@@ -11,7 +12,7 @@ from .._right_call import is_function
 from .._store import is_async
 from ._function import Callback
 from ._lazy import defer
-from ._report import report_once, reported
+from ._report import report_once
 from ._request import FORWARDED, REAL_IP, ForwardingHeader, Header, Request, request_of
 from ._workers import warn_of_spoofing
 
@@ -19,7 +20,8 @@ TrustedProxies: TypeAlias = int | str | Iterable[str]
 """The number of proxies in front of the server, or their networks: `1`, `"10.0.0.0/8"`, or a list of networks."""
 
 BY_IP_OPTIONS = ("trusted_proxies", "forwarding_field", "ipv6_prefix")
-MISSING_HEADER = "missing_forwarding_field"
+PROXY_PARAMETER = re.compile(rb"(?i)\b(by|host)=[^;,]*")
+"""The parts of `Forwarded` that can have the address of the proxy itself."""
 UNKNOWN = "unknown"
 UNKNOWN_PEER = (
     "unknown_peer: the server does not say which address a request comes from, and all such requests share one limit. "
@@ -80,6 +82,7 @@ class ByIp(KeySource):
     ) -> None:
         self._clients = clients(trusted_proxies, forwarding_field, ipv6_prefix)
         self._header = ForwardingHeader(forwarding_field)
+        self._has_warned_of_header = False
         self._relies_on_peer = not (isinstance(trusted_proxies, int) and trusted_proxies > 0)
 
     @overload
@@ -110,8 +113,9 @@ class ByIp(KeySource):
         peer, lines = request.peer(), request.forwarding_lines(self._header)
         if lines is None:
             lines = []
-        elif not lines and MISSING_HEADER not in reported:
-            warn_of_other_header(request, self._header)
+        elif not lines and not self._has_warned_of_header and (warning := other_header_warning(request, self._header)):
+            self._has_warned_of_header = True
+            report_once(warning)
         key, is_untrusted = self._clients.key(peer, lines)
         if is_untrusted:
             report_once(_UNTRUSTED_FIELD)
@@ -122,20 +126,18 @@ class ByIp(KeySource):
         return key
 
 
-def warn_of_other_header(request: Request, configured: Header) -> None:
-    """Warns of a forwarding header that is ignored. If it has the peer's address, the server has applied it already."""
+def other_header_warning(request: Request, configured: Header) -> str | None:
+    """Returns the warning for an ignored forwarding header. One with the peer's address was applied by the server."""
     peer = request.peer()
     for header in (REAL_IP, FORWARDED):
         lines = request.lines(header)
-        if lines and not (peer and any(as_bytes(peer) in line for line in lines)):
-            # One warning is enough, whichever headers it names.
-            reported.add(MISSING_HEADER)
-            report_once(
-                f"{MISSING_HEADER}: a request has {header.name} but no {configured.name}, so the key is the peer's "
-                f"address. Set forwarding_field to {header.name}, beside trusted_proxies, only if your proxy "
+        if lines and not (peer and any(as_bytes(peer) in PROXY_PARAMETER.sub(b"", line) for line in lines)):
+            return (
+                f"missing_forwarding_field: a request has {header.name} but no {configured.name}, so the key is the "
+                f"peer's address. Set forwarding_field to {header.name}, beside trusted_proxies, only if your proxy "
                 "overwrites that header"
             )
-            return
+    return None
 
 
 def clients(trusted_proxies: TrustedProxies, forwarding_field: str, ipv6_prefix: int) -> _Clients:

@@ -20,6 +20,7 @@ CODE = "missing_forwarding_field"
         ({"trusted_proxies": 1, "forwarding_field": "X-Real-IP"}, PEER, [FORWARDED], PEER, [CODE]),
         ({"trusted_proxies": 1, "forwarding_field": "X-Real-IP"}, PEER, [REAL_IP, FORWARDED], CLIENT, []),
         ({"trusted_proxies": 1}, PEER, [REAL_IP, ("x-forwarded-for", b"203.0.113.9")], CLIENT, []),
+        ({}, PEER, [("forwarded", b"for=203.0.113.9;by=10.0.0.1")], PEER, [CODE]),
         ({}, CLIENT, [REAL_IP, FORWARDED], CLIENT, []),
         ({}, None, [REAL_IP], "unknown", [CODE, "unknown_peer"]),
     ],
@@ -32,9 +33,10 @@ def test_when_it_warns(send, options, peer, lines, key, codes, caplog):
 
 
 def test_it_warns_once_and_names_both_headers(caplog):
+    limit = RateLimit("3/hour", key=by_ip())
     with warns(caplog, CODE):
-        for line in (REAL_IP, REAL_IP, FORWARDED):
-            INTERFACES["asgi"]([RateLimit("3/hour")], Request(PEER, [line]))
+        for lines in ([REAL_IP], [REAL_IP], [FORWARDED]):
+            INTERFACES["asgi"]([limit], Request(PEER, lines))
     assert caplog.messages == [
         f"{CODE}: a request has x-real-ip but no x-forwarded-for, so the key is the peer's address. Set "
         "forwarding_field to x-real-ip, beside trusted_proxies, only if your proxy overwrites that header"
