@@ -114,11 +114,14 @@ impl Work<ReadyResult> for Ready {
         loop {
             let now_ms = self.supervisor.limit.clock.now_ms();
             if let Some(race) = &mut self.race {
-                return match Work::poll(race, waker) {
-                    Ok(result) => Ok(result.map_err(|failure| self.supervisor.not_ready(failure.cause()))),
-                    Err(_) if now_ms < self.call_ends_ms => Err(Step::Sleep(Some(self.call_ends_ms - now_ms))),
-                    Err(_) => Ok(Ok(())),
-                };
+                match Work::poll(race, waker) {
+                    Ok(Ok(())) => return Ok(Ok(())),
+                    Ok(Err(Failure::Stuck(cause))) => return Ok(Err(self.supervisor.not_ready(&cause))),
+                    // Concurrent calls can break a connection that the functions share, so the last call is repeated.
+                    Ok(Err(_)) => self.race = None,
+                    Err(_) if now_ms < self.call_ends_ms => return Err(Step::Sleep(Some(self.call_ends_ms - now_ms))),
+                    Err(_) => return Ok(Ok(())),
+                }
             }
             let is_trying = self.call.is_some() || self.verification.is_some();
             if let (Some(failure), false, true) = (&self.failure, is_trying, now_ms >= self.ends_ms) {
@@ -150,6 +153,7 @@ impl Work<ReadyResult> for Ready {
             self.call = None;
             match failure {
                 None if self.has_taken || supervisor.capabilities() == Capabilities::OnlyCounts => {
+                    self.failure = None;
                     self.race = supervisor.backend.race();
                     if self.race.is_none() {
                         return Ok(Ok(()));

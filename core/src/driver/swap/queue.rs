@@ -4,6 +4,7 @@
 //! that has waited longest. A key keeps its slot only to repeat a lost swap.
 
 use super::member::{Member, Woken};
+use super::race::RACES;
 use crate::clock::Clock;
 use crate::driver::error::Failure;
 use crate::driver::request::LATE_MS;
@@ -27,8 +28,8 @@ pub struct SwapQueue {
     pub(super) process: u32,
     /// 1 once the functions have passed the sequential steps of `ready`.
     is_verified: AtomicU64,
-    /// 1 once they have passed its races.
-    is_raced: AtomicU64,
+    /// How many of its races they have passed. With a distant database, one call has no time for all.
+    races: AtomicU64,
 }
 
 struct State {
@@ -113,8 +114,8 @@ impl SwapQueue {
     pub fn new(max_concurrency: u16, clock: Clock, process: u32) -> Arc<SwapQueue> {
         let (lines, turns, slots) = Default::default();
         let state = State { lines, turns, slots, max_concurrency: max_concurrency.max(1).into(), last_slot: 0 };
-        let (is_verified, is_raced) = Default::default();
-        Arc::new(SwapQueue { state: Lock::new(state), clock, process, is_verified, is_raced })
+        let (is_verified, races) = Default::default();
+        Arc::new(SwapQueue { state: Lock::new(state), clock, process, is_verified, races })
     }
 
     /// Returns whether it holds no call, key or slot.
@@ -134,11 +135,15 @@ impl SwapQueue {
 
     /// With a `max_concurrency` of 1 the functions may share one connection, so their calls must not overlap.
     pub(super) fn needs_race(&self) -> bool {
-        self.is_raced.load(Ordering::Relaxed) == 0 && self.state.lock().max_concurrency > 1
+        self.races.load(Ordering::Relaxed) < RACES.into() && self.state.lock().max_concurrency > 1
     }
 
-    pub(super) fn set_raced(&self) {
-        self.is_raced.store(1, Ordering::Relaxed);
+    pub(super) fn count_race(&self) {
+        self.races.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn forget_races(&self) {
+        self.races.store(0, Ordering::Relaxed);
     }
 
     pub(super) fn add(&self, key: &Arc<str>, call: &Arc<Member>) {

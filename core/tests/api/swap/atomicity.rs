@@ -79,6 +79,45 @@ fn atomic_swaps_pass_however_their_races_end() {
 }
 
 #[test]
+fn functions_that_stay_broken_after_the_races_are_not_ready() {
+    // Each race makes three calls if they fail.
+    for (mut errors, is_ready) in [(3 * RACES, true), (usize::MAX, false)] {
+        let process = Process::new(SETUP);
+        let mut ready = process.handle.start_ready(Some(Duration::ZERO));
+        reach_race(&process, &mut ready);
+        let result = loop {
+            if errors > 0 {
+                errors -= 1;
+                process.reply(0, Err("the connection is closed".into()));
+            } else {
+                process.answer(0);
+            }
+            if let Step::Done(result) = ready.poll(Waker::noop()) {
+                break result;
+            }
+        };
+        assert_eq!(result.is_ok(), is_ready, "{result:?}");
+    }
+}
+
+#[test]
+fn the_races_of_short_calls_add_up() {
+    let process = Process::new(SETUP);
+    for _ in 0..2 {
+        let mut ready = ready_after(&process, RACES / 2, HARMLESS[0]);
+        reach_race(&process, &mut ready);
+        process.database.advance(5_000);
+        done(&mut ready);
+        process.drain();
+    }
+    let mut ready = process.handle.start_ready(Some(TIMEOUT));
+    while !matches!(ready.poll(Waker::noop()), Step::Done(_)) {
+        assert!(!is_racing(&process));
+        process.answer(0);
+    }
+}
+
+#[test]
 fn functions_that_must_not_overlap_are_not_raced() {
     let process = Process::new(Setup { max_concurrency: 1, ..SETUP });
     let mut ready = process.handle.start_ready(Some(TIMEOUT));
