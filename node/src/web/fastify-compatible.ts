@@ -40,9 +40,7 @@ export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn):
   checkTypes(given, "boolean", "global");
   const { global: isGlobal = true, ...options } = given;
   warnOfUnsupported(options, warn);
-  // Beside "100/hour", a default window would silently make a route's `max: 5` mean five a minute.
-  const timeWindow = isPolicyString(options.max) ? undefined : 60_000;
-  const plugin: WindowedLimit = { max: 1000, timeWindow, hook: "onRequest", ...pick(options, SUPPORTED) };
+  const plugin: WindowedLimit = { max: 1000, timeWindow: 60_000, hook: "onRequest", ...pick(options, SUPPORTED) };
   // `store: process.env.REDIS_URL` may be undefined, and the store's options are valid beside it.
   if ("store" in options) Object.assign(plugin, { store: options.store });
   const depth = (app[WINDOWED] ?? 0) + 1;

@@ -31,14 +31,16 @@ for (const [form, max] of Object.entries({ string: HOURLY, function: () => HOURL
   });
 }
 
-test("beside a policy string, a count has no default window", async () => {
-  assert.equal(await policyOf({ max: "9/minute", timeWindow: "1 hour" }, { max: 4 }), SHOWN);
-  await assert.rejects(respond({ max: HOURLY }, { max: 2 }), /timeWindow is undefined/);
-  assert.match(
-    (await respond({ max: HOURLY }, { max: () => 2 })).json().message,
-    /returned 2, but timeWindow is missing/,
-  );
-  assert.equal((await respond({ max: "0/hour" }, { max: () => Infinity })).statusCode, 200);
+test("a count inherits the plugin's timeWindow or its default, also beside a policy string", async () => {
+  for (const max of [4, () => 4]) {
+    assert.equal(await policyOf({ max: "9/minute", timeWindow: "1 hour" }, { max }), SHOWN);
+    assert.equal(await policyOf({ max: "9/day" }, { max }), '"default";q=4;w=60');
+  }
+});
+
+test("without any timeWindow, a function cannot return a count", async () => {
+  assert.match((await respond({}, { max: () => 2 })).json().message, /returned 2, but timeWindow is missing/);
+  assert.equal((await respond({}, { max: () => Infinity })).statusCode, 200);
 });
 
 test("a route's timeWindow beside a policy string warns", async () => {
