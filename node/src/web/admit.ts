@@ -17,6 +17,8 @@ export interface Target {
   readonly reply?: Reply | undefined;
   /** What `hasStarted` returned before the limit was checked. */
   readonly wasStarted: boolean;
+  /** Whether the handler runs although the response had ended before the check, as when a webhook is acknowledged. */
+  readonly runsAfterEnd?: boolean;
   /** Whether the adapter handles a denial even if the headers have been sent. */
   readonly deniesAfterHeaders?: boolean;
   /** Sets the rate limit headers, if they do not belong on `response`. */
@@ -38,7 +40,9 @@ export function admit(charges: Charges, isDenied: boolean, target: Target): bool
   releaseLater(charges, response, reply);
   // A response that starts during the check is someone else's, such as a timeout's. One that had started before,
   // such as an event stream, is waiting for the handler.
-  if (response.writableEnded || (!wasStarted && hasStarted(response, reply))) {
+  const startedDuringCheck = !wasStarted && hasStarted(response, reply);
+  const isOver = response.writableEnded && (isDenied || !target.runsAfterEnd);
+  if (startedDuringCheck || isOver) {
     charges.rollBack();
     refundLater(charges, response);
     return false;

@@ -118,7 +118,12 @@ export async function enforce(limit: NestLimit, context: ExecutionContext, check
   const http = context.switchToHttp();
   const [request, response] = [http.getRequest<Routed>(), http.getResponse<Either<ServerResponse>>()];
   const reply = response.raw && http.getResponse<HijackableReply>();
-  const target = { response: raw(response), reply, wasStarted: hasStarted(raw(response), reply) };
+  const target = {
+    response: raw(response),
+    reply,
+    wasStarted: hasStarted(raw(response), reply),
+    runsAfterEnd: raw(response).writableEnded,
+  };
   if (check === undefined) notePassed(request, limit);
   const denial = await (check ? limit.evaluateWith(check, request, response) : limit.evaluate(request, response));
   if (!admit(chargesOf(raw<IncomingMessage>(request)), denial !== null, target)) return drop(raw(response), reply);

@@ -135,3 +135,14 @@ for (const [title, options, body] of [
     assert.equal((await app.ask("/")).body, body);
   });
 }
+
+test("Nest: after an early acknowledgement, only an allowed request runs", async (context) => {
+  const acknowledge = (response) => response.writeHead(202).end();
+  const handle = context.mock.fn();
+  const app = await served(
+    context,
+    await SERVERS["Nest on Express"](acknowledge, [{ limit: "sliding 2/day" }], handle),
+  );
+  for (let sent = 0; sent < 3; sent++) assert.equal((await app.ask("/")).status, 202);
+  assert.equal(handle.mock.callCount(), 2);
+});
