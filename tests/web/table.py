@@ -144,17 +144,16 @@ KEYS = [
     Row(
         "proxy-sets-real-ip",
         [hourly(1, key="proxy")],
-        [Step(200, ["x-real-ip: 203.0.113.1"]), Step(429, ["forwarded: for=203.0.113.2"]), Step(429)],
+        [Step(200, ["x-real-ip: 203.0.113.1"]), Step(429, ["x-real-ip: 203.0.113.2"]), Step(429)],
         warnings=["missing_forwarding_field"],
     ),
     Row(
         "proxy-sets-forwarded",
         [hourly(1)],
-        [Step(200, ["forwarded: for=203.0.113.1"]), Step(429, ["forwarded: for=203.0.113.2"]), Step(429)],
+        [Step(200, ["forwarded: for=203.0.113.1;by=127.0.0.1"]), Step(429)],
         warnings=["missing_forwarding_field"],
     ),
     Row("proxy-sets-both", [hourly(1, key="proxy")], once("x-forwarded-for: 203.0.113.1", "x-real-ip: 203.0.113.1")),
-    Row("proxy-header-is-applied", [hourly(1)], once("x-real-ip: 127.0.0.1", 'forwarded: for="127.0.0.1:4711"')),
     Row("header", [hourly(1, key="header")], [*once("x-key: a"), Step(429, ["X-KEY:  a\t"]), *once("x-key: A")]),
     Row(
         "header-twice",

@@ -2,7 +2,6 @@ package web
 
 import (
 	"errors"
-	"net"
 	"net/http"
 	"ratelimit"
 	"strings"
@@ -59,16 +58,7 @@ func ByIP(options ratelimit.ClientOptions) Key {
 // warnOfOtherHeader warns if a request has a header that some proxies set in place of the configured one.
 func (l *Limit) warnOfOtherHeader(r *http.Request, configured string) {
 	for _, name := range []string{"X-Real-Ip", "Forwarded"} {
-		lines := r.Header[name]
-		if len(lines) == 0 {
-			continue
-		}
-		peer, _, err := net.SplitHostPort(r.RemoteAddr)
-		if err != nil {
-			peer = r.RemoteAddr
-		}
-		// If the header names the peer, earlier middleware has already applied it.
-		if peer != "" && strings.Contains(lines[0], peer) {
+		if len(r.Header[name]) == 0 {
 			continue
 		}
 		other := strings.ToLower(name)

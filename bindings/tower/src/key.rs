@@ -9,7 +9,7 @@ use ratelimit_core::http::{Address, AddressKey, ByIp, ClientOptions, UNTRUSTED_F
 use ratelimit_core::{AsKey, Error, Key, KeyRef};
 use std::fmt;
 use std::future::Future;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -268,9 +268,9 @@ impl FromIp {
 
     #[inline(never)]
     fn key_otherwise(&self, of_axum: Option<&SocketAddr>, headers: &HeaderMap, extensions: &Extensions) -> AddressKey {
-        let peer = of_axum.copied().or_else(|| peer::of_others(extensions)).map(|peer| peer.ip());
+        let peer = of_axum.copied().or_else(|| peer::of_others(extensions)).map(|peer| Address::from(peer.ip()));
         let lines: Vec<&[u8]> = headers.get_all(&self.field).into_iter().map(|line| line.as_bytes()).collect();
-        let client = self.by_ip.client(peer.map(Address::from), &lines);
+        let client = self.by_ip.client(peer, &lines);
         // A missing peer can be harmless: a proxy on a Unix socket has no address, but reports the client's.
         if client.key == AddressKey::unknown() {
             self.warned_of_peer.warn(UNKNOWN_PEER);
@@ -279,19 +279,13 @@ impl FromIp {
             self.warned_of_header.warn(UNTRUSTED_FIELD);
         }
         if lines.is_empty() && self.warned_of_other_header.is_due() {
-            self.warn_of_other_header(peer, headers);
+            self.warn_of_other_header(headers);
         }
         client.key
     }
 
-    fn warn_of_other_header(&self, peer: Option<IpAddr>, headers: &HeaderMap) {
-        for other in &OTHER_FORWARDING_HEADERS {
-            let Some(value) = headers.get(other) else { continue };
-            // If the header names the peer, the server has already applied it.
-            let value = String::from_utf8_lossy(value.as_bytes());
-            if peer.is_some_and(|peer| value.contains(&peer.to_canonical().to_string())) {
-                continue;
-            }
+    fn warn_of_other_header(&self, headers: &HeaderMap) {
+        if let Some(other) = OTHER_FORWARDING_HEADERS.iter().find(|name| headers.contains_key(*name)) {
             self.warned_of_other_header.warn(&format!(
                 "missing_forwarding_field: a request has {other} but no {}, so the key is the peer's address. Set \
                  forwarding_field to {other}, beside trusted_proxies, only if your proxy overwrites that header",

@@ -44,7 +44,7 @@ export class Addresses {
       isTrustChecked = true;
       const peer = address(request, context) ?? "";
       const lines = platform.lines(request, this.#field);
-      if (lines.length === 0) this.#warnOfOtherHeader(platform, request, peer, warn);
+      if (lines.length === 0) this.#warnOfOtherHeader(platform, request, warn);
       const found = lines.length === 0 ? undefined : client(this.#client, peer, lines);
       if (found?.untrustedField) warn("untrusted_forwarding_field", UNTRUSTED);
       const key = found?.key ?? this.keyOf(peer);
@@ -53,11 +53,9 @@ export class Addresses {
     };
   }
 
-  #warnOfOtherHeader<R, C>(platform: Platform<R, C>, request: R, peer: string, warn: Warn): void {
+  #warnOfOtherHeader<R, C>(platform: Platform<R, C>, request: R, warn: Warn): void {
     for (const name of OTHER_HEADERS) {
-      const lines = platform.lines(request, name);
-      // If the header names the peer, the server has applied it already.
-      if (lines.length === 0 || (peer !== "" && lines.join().includes(peer))) continue;
+      if (platform.lines(request, name).length === 0) continue;
       const instead = `Set forwardingField to ${name}, beside trustedProxies, only if your proxy overwrites that header`;
       warn("missing_forwarding_field", `a request has ${name} but no ${this.#field}, so the key is the peer's address. ${instead}`);
     }

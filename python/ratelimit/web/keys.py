@@ -1,7 +1,6 @@
 """Key sources, which derive a request's key from its IP address, a header, a function, or several of these."""
 
 import functools
-import re
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeAlias, overload
@@ -11,7 +10,6 @@ from .._ratelimit import _UNTRUSTED_FIELD, _Clients, _header_key, _missing_heade
 from .._right_call import is_function
 from .._store import is_async
 from ._function import Callback
-from ._lazy import defer
 from ._report import report_once
 from ._request import FORWARDED, REAL_IP, ForwardingHeader, Header, Request, request_of
 from ._workers import warn_of_spoofing
@@ -20,8 +18,6 @@ TrustedProxies: TypeAlias = int | str | Iterable[str]
 """The number of proxies in front of the server, or their networks: `1`, `"10.0.0.0/8"`, or a list of networks."""
 
 BY_IP_OPTIONS = ("trusted_proxies", "forwarding_field", "ipv6_prefix")
-PROXY_PARAMETER = re.compile(rb"(?i)\b(by|host)=[^;,]*")
-"""The parts of `Forwarded` that can have the address of the proxy itself."""
 UNKNOWN = "unknown"
 UNKNOWN_PEER = (
     "unknown_peer: the server does not say which address a request comes from, and all such requests share one limit. "
@@ -113,9 +109,8 @@ class ByIp(KeySource):
         peer, lines = request.peer(), request.forwarding_lines(self._header)
         if lines is None:
             lines = []
-        elif not lines and not self._has_warned_of_header and (warning := other_header_warning(request, self._header)):
-            self._has_warned_of_header = True
-            report_once(warning)
+        elif not lines and not self._has_warned_of_header:
+            self._warn_of_other_header(request)
         key, is_untrusted = self._clients.key(peer, lines)
         if is_untrusted:
             report_once(_UNTRUSTED_FIELD)
@@ -125,19 +120,14 @@ class ByIp(KeySource):
             report_once(UNKNOWN_PEER)
         return key
 
-
-def other_header_warning(request: Request, configured: Header) -> str | None:
-    """Returns the warning for an ignored forwarding header. One with the peer's address was applied by the server."""
-    peer = request.peer()
-    for header in (REAL_IP, FORWARDED):
-        lines = request.lines(header)
-        if lines and not (peer and any(as_bytes(peer) in PROXY_PARAMETER.sub(b"", line) for line in lines)):
-            return (
-                f"missing_forwarding_field: a request has {header.name} but no {configured.name}, so the key is the "
-                f"peer's address. Set forwarding_field to {header.name}, beside trusted_proxies, only if your proxy "
-                "overwrites that header"
-            )
-    return None
+    def _warn_of_other_header(self, request: Request) -> None:
+        self._has_warned_of_header = True
+        other = REAL_IP if request.lines(REAL_IP) else FORWARDED
+        report_once(
+            f"missing_forwarding_field: a request has {other.name} but no {self._header.name}, so the key is the "
+            f"peer's address. Set forwarding_field to {other.name}, beside trusted_proxies, only if your proxy "
+            "overwrites that header"
+        )
 
 
 def clients(trusted_proxies: TrustedProxies, forwarding_field: str, ipv6_prefix: int) -> _Clients:
@@ -239,6 +229,31 @@ class ByFunction(KeySource):
         return self._function.call(request.can_wait, request.given())
 
 
+class ByLocalProxy(KeySource):
+    """Limits by the function or the key that a Werkzeug `LocalProxy` stands for. It has no target before a request."""
+
+    is_awaited = True
+
+    def __init__(self, proxy: Any) -> None:
+        self._proxy = proxy
+        self._latest: tuple[object, KeySource] | None = None
+        """The latest target and its source, because reading a function's signature is slow."""
+
+    def __str__(self) -> str:
+        return "the LocalProxy in key"
+
+    async def find(self, request: Request) -> Any:
+        target = self._proxy._get_current_object()
+        if not (isinstance(target, KeySource) or callable(target)):
+            return target
+        latest = self._latest
+        if latest is None or latest[0] != target:
+            latest = (target, source_of(target))
+            self._latest = latest
+        _, source = latest
+        return await source.find(request) if source.is_awaited else source.find(request)
+
+
 FoundKey: TypeAlias = Key | None
 
 
@@ -250,6 +265,7 @@ def by(
     Args:
         function: Receives the framework's request, unless it has no parameters, and returns a str, int, bytes, UUID or
             a tuple of these. If it returns None, `on_missing_key` applies. It may be async under an async server.
+            A Werkzeug `LocalProxy` for such a function, or for the key itself, is resolved for each request.
 
     Returns:
         A value for the `key` option of `RateLimit`.
@@ -258,7 +274,10 @@ def by(
         >>> from ratelimit.web import RateLimit, by
         >>> by_user = RateLimit("100/minute", key=by(lambda request: request.headers.get("x-user")))
     """
-    return ByFunction(defer("key", function))
+    # Public in Werkzeug, despite its name.
+    if hasattr(type(function), "_get_current_object"):
+        return ByLocalProxy(function)
+    return ByFunction(function)
 
 
 class ByAll(KeySource):
@@ -295,7 +314,7 @@ def source_of(given: AnyKey) -> KeySource:
         return given
     if isinstance(given, (list, tuple)):
         return ByAll([source_of(part) for part in given])
-    if given in (by, by_header):
+    if given is by or given is by_header:
         raise TypeError('key is a function that makes keys: write by_header("x-api-key") or by(function)')
     if given is client:
         raise TypeError("key is client, which is for your own middleware. Write key=by_ip")

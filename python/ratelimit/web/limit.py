@@ -13,7 +13,6 @@ from ._charges import warn_of_reset
 from ._defaults import defer_default, effect_of, override
 from ._defaults.early_ends import EarlyEnds
 from ._function import Callback
-from ._lazy import defer, defer_options
 from ._limiters import Limiters, Policies
 from ._request import Request
 from ._rule import Rule, rule_of
@@ -38,7 +37,7 @@ class RateLimit(Attachable):
 
     All routes that use the same `RateLimit` share its counters. Callbacks receive the framework's request. Those for
     the limit, `key`, `cost` and `skip` may also take no arguments. They may be async under ASGI and in Django, and
-    `refund_if` may be async everywhere. A lazy proxy for a function, such as Werkzeug's `LocalProxy`, works too.
+    `refund_if` may be async everywhere.
 
     Without a `store`, each worker process has its own counters. With one, the limit fails open by default; set
     `on_store_error="local"` in production so that it still applies during an outage.
@@ -169,8 +168,6 @@ class RateLimit(Attachable):
         limit: "Policies | Limiter | SharedLimiter | Concurrency | Plans",
         **options: "Unpack[Options]",
     ) -> None:
-        limit = defer("limit", limit)
-        options = defer_options(options)
         check_limit(limit)
         check_options(options)
         self.enabled = options.get("enabled", True)

@@ -21,7 +21,6 @@ CODE = "missing_forwarding_field"
         ({"trusted_proxies": 1, "forwarding_field": "X-Real-IP"}, PEER, [REAL_IP, FORWARDED], CLIENT, []),
         ({"trusted_proxies": 1}, PEER, [REAL_IP, ("x-forwarded-for", b"203.0.113.9")], CLIENT, []),
         ({}, PEER, [("forwarded", b"for=203.0.113.9;by=10.0.0.1")], PEER, [CODE]),
-        ({}, CLIENT, [REAL_IP, FORWARDED], CLIENT, []),
         ({}, None, [REAL_IP], "unknown", [CODE, "unknown_peer"]),
     ],
 )

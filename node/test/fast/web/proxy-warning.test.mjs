@@ -18,7 +18,7 @@ const ROWS = [
   [{ trustedProxies: 1 }, [REAL_IP, FORWARDED], warning("x-real-ip")],
   [{ trustedProxies: 1, forwardingField: "X-Real-IP" }, [FORWARDED], warning("forwarded", "x-real-ip")],
   [{}, []],
-  [{}, [["forwarded", "for=127.0.0.1;proto=https"]]],
+  [{}, [["forwarded", "for=203.0.113.7;by=127.0.0.1"]], warning("forwarded")],
   [{ trustedProxies: 1 }, [REAL_IP, ["x-forwarded-for", "127.0.0.1"]]],
   [{ trustedProxies: 1, forwardingField: "x-real-ip" }, [FORWARDED, ["x-real-ip", "127.0.0.1"]]],
 ];

@@ -14,7 +14,6 @@ from ..._right_call import right_call
 from ..._shared import SharedLimiter
 from ...exception import RateLimitException
 from .._held_body import arelease
-from .._lazy import defer
 from .._report import report_once
 from .._request import ScopeRequest
 from .._targets import FOR_ASGI_APP, check_target
@@ -187,7 +186,6 @@ class RateLimitMiddleware:
         self.limit = None
         """The application-wide `RateLimit`, or None."""
         self._error: Exception | None = None
-        limit = defer("limit", limit)
         self._must_share_rule = not isinstance(limit, (RateLimit, Limiter, SharedLimiter, Concurrency))
         if limit is None and not options:
             report_once(LIMIT_IS_NONE)

@@ -11,7 +11,6 @@ from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import setting_changed
 from django.utils.module_loading import import_string
 
-from .._lazy import defer_options
 from .._report import report_once
 from ..group import Limits
 from ..limit import RateLimit, limit_of
@@ -94,10 +93,7 @@ def limit_of_settings() -> RateLimit | None:
 
 def with_imports(options: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the options with an object in place of each dotted path."""
-    options = defer_options(options)
-    found = {name: imported(name, value) if name in IMPORTABLE else value for name, value in options.items()}
-    # A path can lead to a proxy too.
-    return defer_options(found)
+    return {name: imported(name, value) if name in IMPORTABLE else value for name, value in options.items()}
 
 
 def imported(name: str, value: Any) -> Any:

@@ -10,7 +10,6 @@ from ..._limiter import Limiter
 from ..._ratelimit import Policy
 from ..._right_call import right_call
 from ..._shared import SharedLimiter
-from .._lazy import defer, defer_options
 from .._limiters import Policies
 from .._pending import current, is_pending, pending_limiter
 from .._report import report_once
@@ -82,7 +81,6 @@ class Limits:
 
     @right_call('Write limits = Limits(), and then limits.limit("100/minute", name="api") or limits.init_app(app)')
     def __init__(self, **defaults: "Unpack[GroupOptions]") -> None:
-        defaults = defer_options(defaults)
         self._lock = RLock()
         self._limits: WeakSet[GroupLimit] = WeakSet()
         self._layers: dict[str, Mapping[str, Any]] = {"constructor": defaults}
@@ -106,8 +104,6 @@ class Limits:
             ValueError: The policy string or the value of an option is invalid.
             TypeError: `name` is missing, or an option is unknown or has the wrong type.
         """
-        limit = defer("limit", limit)
-        options = defer_options(options)
         check_limit(limit)
         require_name(options.get("name"))
         check_options(options)
@@ -237,7 +233,6 @@ class Limits:
 
     def _set(self, source: str, options: Mapping[str, Any]) -> None:
         """Replaces the options from one source, which now win over the others, and opens the store."""
-        options = defer_options(options)
         with self._lock:
             layers = {name: layer for name, layer in self._layers.items() if name != source} | {source: options}
             self._apply(layers, is_open=source != "attribute" or self._configuration.is_open)

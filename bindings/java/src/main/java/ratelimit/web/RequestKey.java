@@ -39,9 +39,9 @@ public abstract class RequestKey {
         return new RequestKey() {
             @Override
             byte[] find(HttpServletRequest request, RateLimitFilter filter) {
-                String peer = Objects.requireNonNullElse(request.getRemoteAddr(), "");
+                String peer = request.getRemoteAddr();
                 List<byte[]> lines = lines(request, options.forwardingField());
-                ClientOptions.Client client = options.client(bytes(peer), lines);
+                ClientOptions.Client client = options.client(bytes(peer == null ? "" : peer), lines);
                 if (client.isUntrustedField()) {
                     filter.warn("untrusted_forwarding_field: a request has a forwarding field, but its peer is not a"
                             + " trusted proxy, so the key is the peer's address; if the peer is your proxy, add it to"
@@ -52,19 +52,16 @@ public abstract class RequestKey {
                             "unknown_peer: the client's address is not known, and all such requests share one limit");
                 }
                 if (lines.isEmpty()) {
-                    warnOfOtherHeader(request, peer, options.forwardingField(), filter);
+                    warnOfOtherHeader(request, options.forwardingField(), filter);
                 }
                 return bytes(client.key());
             }
         };
     }
 
-    private static void warnOfOtherHeader(
-            HttpServletRequest request, String peer, String configured, RateLimitFilter filter) {
+    private static void warnOfOtherHeader(HttpServletRequest request, String configured, RateLimitFilter filter) {
         for (String other : OTHER_FORWARDING_HEADERS) {
-            String value = request.getHeader(other);
-            // If the header names the peer, the server has already applied it.
-            if (value == null || !peer.isEmpty() && value.contains(peer)) {
+            if (request.getHeader(other) == null) {
                 continue;
             }
             filter.warn("missing_forwarding_field: a request has " + other + " but no " + configured
