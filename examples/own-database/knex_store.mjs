@@ -26,7 +26,12 @@ const mysql = {
 const sqlite = {
   client: "better-sqlite3",
   connection: { filename: url.replace("sqlite:///", "") },
-  pool: { afterCreate: (connection, done) => done(null, connection.pragma(`busy_timeout = ${TIMEOUT_MS}`)) },
+  pool: {
+    afterCreate(connection, done) {
+      connection.pragma(`busy_timeout = ${TIMEOUT_MS}`);
+      done();
+    },
+  },
   useNullAsDefault: true,
 };
 

@@ -31,7 +31,7 @@ export const store = swapStore({
   maxConcurrency: 1, // The driver blocks the process, so the waits of several keys for a lock would add up.
 });
 
-/** Call it every few minutes. It deletes in batches, so that it holds the write lock only briefly. */
+/** Call it every few minutes. It blocks this process, but releases the write lock after each batch. */
 export function deleteExpired() {
   const find = db.prepare("SELECT k FROM ratelimit WHERE k > ? AND expires_at_ms < ? ORDER BY k LIMIT 500");
   const remove = db.prepare("DELETE FROM ratelimit WHERE k IN (SELECT value FROM json_each(?)) AND expires_at_ms < ?");
