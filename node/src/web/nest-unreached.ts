@@ -83,8 +83,8 @@ async function count(limit: Replaced, counter: KeyParts, request: Routed, respon
     typeof refundIf === "function" ? await refundIf(statusCode, request, response) : refunds(refundIf, statusCode);
   const cost = isRefunded ? 0 : await costOf(limit, request, response);
   if (cost === 0) return;
-  // The guards have done their work, so the request counts even above the limit.
-  const decision = await (canChargeAndPeek(limiter) ? limiter.charge(counter, cost) : limiter.check(counter, cost));
+  // `charge` would put a bucket into debt, and one burst with an expired token would lock its client out for long.
+  const decision = await limiter.check(counter, cost);
   if (decision.allowed && (decision.remaining >= cost || decision.decidedBy === "nobody")) return;
   await lookUp(limit, counter, cost);
 }
@@ -92,6 +92,9 @@ async function count(limit: Replaced, counter: KeyParts, request: Routed, respon
 /** Returns the decision that a counter would give, and remembers whether it is used up. */
 async function lookUp(limit: Replaced, counter: KeyParts, cost: number): Promise<Decision> {
   const decision = await peek(limit.limiter, counter, cost);
+  // A store that has failed cannot tell that the counter was reset.
+  const remembered = decision.degraded ? usedUp.get(limit.limiter)?.peek(counter) : undefined;
+  if (remembered?.blocked) return remembered;
   const ms = decision.retryAfterMs || decision.resetAfterMs;
   if (decision.allowed) usedUp.get(limit.limiter)?.reset(counter);
   else if (ms > 0) usedUpOf(limit).block(counter, { ms });
@@ -99,14 +102,14 @@ async function lookUp(limit: Replaced, counter: KeyParts, cost: number): Promise
 }
 
 async function peek(limiter: RequestLimiter, counter: KeyParts, cost: number): Promise<Decision> {
-  if (canChargeAndPeek(limiter)) return limiter.peek(counter, cost);
+  if (canPeek(limiter)) return limiter.peek(counter, cost);
   const decision = await limiter.check(counter, cost);
   if (decision.allowed && !countsOnly(limiter)) await limiter.refund(counter, decision);
   return decision;
 }
 
 /** A user's own limiter and an increment function can only check. */
-function canChargeAndPeek(limiter: RequestLimiter): limiter is SharedLimiter {
+function canPeek(limiter: RequestLimiter): limiter is SharedLimiter {
   return isOwn(limiter) && !countsOnly(limiter);
 }
 

@@ -14,7 +14,7 @@ import { expectWarnings } from "../../support/web-warnings.mjs";
 const table = JSON.parse(readFileSync(new URL("../../../../tests/web/early_ends.json", import.meta.url), "utf8"));
 
 /** Starts an application with this default limit, and returns a function that runs steps of the table. */
-async function start(context, limiter, { clock, adapter = [], decorators = [], options } = {}) {
+async function start(context, limiter, { clock, adapter = [], decorators = [], guards = [], options } = {}) {
   let authentications = 0;
   function canActivate(execution) {
     authentications += 1;
@@ -27,7 +27,7 @@ async function start(context, limiter, { clock, adapter = [], decorators = [], o
     orders() {}
   }
   const own = RateLimit("sliding 99/hour", { afterGuards: true });
-  const all = [Get("orders"), ...decorators, UseGuards({ canActivate }), own];
+  const all = [Get("orders"), ...decorators, UseGuards(...guards, { canActivate }), own];
   Reflect.decorate(all, Routes.prototype, "orders", { value: Routes.prototype.orders });
   Controller()(Routes);
   const metadata = { imports: [RateLimitModule.forRoot(limiter, options)], controllers: [Routes] };
@@ -40,6 +40,9 @@ async function start(context, limiter, { clock, adapter = [], decorators = [], o
     if (step === "wait") return clock.advance(Number(number));
     if (step === "clear") return limiter.clear();
     if (step === "reset") return limiter.reset(["unreached", "GET /orders", "127.0.0.1"]);
+    if (step === "burst") {
+      return Promise.all(Array.from({ length: Number(number) }, () => app.ask("/orders?step=end&status=401")));
+    }
     const before = authentications;
     const { status } = await app.ask(`/orders?step=${step}&status=${number}`);
     assert.equal(status, { end: Number(number), throw: 500, served: 200, denied: 429, limited: 429 }[step], step);
@@ -107,4 +110,29 @@ test("SkipRateLimit beside the route's limit turns the count off", async (contex
 test("a denial by a guard's limit is free", async (context) => {
   const run = await start(context, table.default, { decorators: [UseGuards(rateLimit("0/day"))] });
   await run("limited", "limited", "limited");
+});
+
+test("a burst of rejected requests leaves a bucket no debt", async (context) => {
+  const clock = new ManualClock(0);
+  const BURST = 6;
+  const waiting = [];
+  // No request is rejected until all have passed the default.
+  const canActivate = () =>
+    new Promise((resolve) => {
+      if (waiting.push(resolve) < BURST) return;
+      for (const resume of waiting) resume(true);
+    });
+  const guards = [{ canActivate }];
+  const run = await start(context, new Limiter("bucket 2 + 1/minute", { clock }), { clock, guards });
+  await run(`burst ${BURST}`, "denied", "wait 60000", "served");
+});
+
+test("a denial outlasts a failure of the store", async (context) => {
+  let count = 0;
+  let isDown = false;
+  const store = () => (isDown ? Promise.reject(new Error("down")) : ++count);
+  const run = await start(context, shared("2/366d", { name: "failing", store, deadlineMs, refusalMemoryMs: 0 }));
+  await run("end 401", "end 401", "denied");
+  isDown = true;
+  await run("denied", "denied");
 });
