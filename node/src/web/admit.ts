@@ -19,6 +19,8 @@ export interface Target {
   readonly wasStarted: boolean;
   /** Whether the handler runs although the response had ended before the check, as when a webhook is acknowledged. */
   readonly runsAfterEnd?: boolean;
+  /** Whether a successful response may start during the check and wait for the handler, as with a stream's heartbeat. */
+  readonly allowsHeartbeat?: boolean;
   /** Whether the adapter handles a denial even if the headers have been sent. */
   readonly deniesAfterHeaders?: boolean;
   /** Sets the rate limit headers, if they do not belong on `response`. */
@@ -41,8 +43,9 @@ export function admit(charges: Charges, isDenied: boolean, target: Target): bool
   // A response that starts during the check is someone else's, such as a timeout's. One that had started before,
   // such as an event stream, is waiting for the handler.
   const startedDuringCheck = !wasStarted && hasStarted(response, reply);
+  const isHeartbeat = target.allowsHeartbeat && response.headersSent && response.statusCode < 300;
   const isOver = response.writableEnded && (isDenied || !target.runsAfterEnd);
-  if (startedDuringCheck || isOver) {
+  if ((startedDuringCheck && !isHeartbeat) || isOver) {
     charges.rollBack();
     refundLater(charges, response);
     return false;

@@ -84,7 +84,13 @@ export function hookOf(given: unknown, scope: FastifyInstance, defaults: RouteDe
     notePassed(request, limit);
     const wasStarted = hasStarted(reply.raw, reply);
     const evaluated = andThen(limit.evaluate(request, reply), (denial) => {
-      const target = { response: reply.raw, reply, wasStarted, setHeaders: () => setHeaders(charges, reply) };
+      const target = {
+        response: reply.raw,
+        reply,
+        wasStarted,
+        allowsHeartbeat: true,
+        setHeaders: () => setHeaders(charges, reply),
+      };
       if (!admit(charges, denial !== null, target)) return;
       return denial === null ? done() : deny(request, reply, denial, limit.warn);
     });

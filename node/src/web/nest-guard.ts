@@ -122,6 +122,7 @@ export async function enforce(limit: NestLimit, context: ExecutionContext, check
     response: raw(response),
     reply,
     wasStarted: hasStarted(raw(response), reply),
+    allowsHeartbeat: true,
     runsAfterEnd: raw(response).writableEnded,
   };
   if (check === undefined) notePassed(request, limit);

@@ -146,3 +146,16 @@ test("Nest: after an early acknowledgement, only an allowed request runs", async
   for (let sent = 0; sent < 3; sent++) assert.equal((await app.ask("/")).status, 202);
   assert.equal(handle.mock.callCount(), 2);
 });
+
+for (const name of ["Fastify", "Nest on Express", "Nest on Fastify"]) {
+  test(`${name}: a heartbeat during the check does not stop the handler`, async (context) => {
+    const responses = [];
+    async function limit() {
+      await nextTurn();
+      openStream(responses.at(-1));
+      return "sliding 1/day";
+    }
+    const app = await served(context, await SERVERS[name]((response) => responses.push(response), [{ limit }], finish));
+    for (const body of ["open handled", "open "]) assert.equal((await app.ask("/")).body, body);
+  });
+}
