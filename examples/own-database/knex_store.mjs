@@ -40,6 +40,7 @@ export const db = knex({
   ...(isSqlite ? sqlite : mysql),
   acquireConnectionTimeout: TIMEOUT_MS,
   compileSqlOnError: false, // Keeps keys out of your logs.
+  log: { warn() {} }, // knex would log each failed connection, and the limiter already reports an outage.
 });
 const rows = () => db("ratelimit").timeout(TIMEOUT_MS);
 
@@ -81,9 +82,17 @@ export async function deleteExpired() {
   }
 }
 
-/** Creates the table, tests `load` and `swap`, and deletes expired rows every five minutes. */
+/** Creates the table, tests the store, and deletes expired rows every five minutes. If it returns false, it keeps trying. */
 export async function start() {
-  await createTable();
-  await shared("1/second", { name: "ready", store }).ready(10_000);
+  try {
+    await createTable();
+    await shared("1/second", { name: "ready", store }).ready(10_000);
+  } catch (error) {
+    // A process must be able to start while the database is down.
+    console.error(`the store for rate limits is not ready: ${error.message || error.code}`);
+    setTimeout(start, 5000).unref();
+    return false;
+  }
   setInterval(() => deleteExpired().catch(console.error), 300_000).unref();
+  return true;
 }

@@ -11,8 +11,14 @@ import ratelimit
 
 SERVER = os.environ["RATELIMIT_MEMCACHED"]
 
-# With pymemcache's default, `add` returns True without waiting for the result.
-client = PooledClient(SERVER, default_noreply=False, no_delay=True, connect_timeout=2, timeout=2)
+client = PooledClient(
+    SERVER,
+    default_noreply=False,  # By default, `add` returns True without waiting for the result.
+    no_delay=True,
+    connect_timeout=2,
+    timeout=2,
+    pool_idle_timeout=1,  # After a restart of the server, each idle connection would fail one check.
+)
 
 # A forked worker must not use its parent's sockets.
 if hasattr(os, "register_at_fork"):

@@ -27,6 +27,8 @@ MYSQL_OPTIONS = {
     "init_command": "SET innodb_lock_wait_timeout = 1",
 }
 
+logger = logging.getLogger(__name__)
+
 # A pool of its own, so that a check never waits for a connection that a request holds.
 engine = create_engine(
     URL,
@@ -87,20 +89,34 @@ def delete_expired() -> None:
             last_key = keys[-1]
 
 
-def clean_forever() -> None:
+def prepare() -> bool:
+    """Creates the table, fills the pool, and tests `load` and `swap`. An error must not stop a server's worker."""
+    try:
+        create_table()
+        # PyMySQL loads all CA certificates for each connection, which is too slow for the first burst of checks.
+        for db in [engine.connect() for _ in range(MAX_CONCURRENCY)]:
+            db.close()
+        ratelimit.shared("1/second", name="ready", store=store).ready(timeout=10)
+    except Exception as error:
+        logger.error("the store for rate limits is not ready: %s", error)
+        return False
+    return True
+
+
+def maintain(is_ready: bool) -> None:
+    while not is_ready:
+        time.sleep(5)
+        is_ready = prepare()
     while True:
         time.sleep(300)
         try:
             delete_expired()
         except Exception:
-            logging.getLogger(__name__).exception("expired rate limits were not deleted")
+            logger.exception("expired rate limits were not deleted")
 
 
-def start() -> None:
-    """Creates the table, fills the pool, tests `load` and `swap`, and deletes expired rows every five minutes."""
-    create_table()
-    # PyMySQL loads all CA certificates for each connection, which is too slow for the first burst of checks.
-    for db in [engine.connect() for _ in range(MAX_CONCURRENCY)]:
-        db.close()
-    ratelimit.shared("1/second", name="ready", store=store).ready(timeout=10)
-    threading.Thread(target=clean_forever, daemon=True).start()
+def start() -> bool:
+    """Prepares the store, and deletes expired rows every five minutes. If it returns False, it keeps trying."""
+    is_ready = prepare()
+    threading.Thread(target=maintain, args=[is_ready], daemon=True).start()
+    return is_ready

@@ -79,7 +79,7 @@ def project(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     with processes.running(*[[*node, "call.mjs"], [*python, "call.py"]] * 2, directory=directory) as workers:
         for worker in workers:
             worker.send("start")
-        assert [worker.receive() for worker in workers] == [None] * 4
+        assert [worker.receive() for worker in workers] == [True] * 4
         by_stack = {"knex": workers[::2], "sqlalchemy": workers[1::2]}
         yield Project(directory, engine, {"knex": node, "sqlalchemy": python}, by_stack)
     engine.dispose()
@@ -152,6 +152,40 @@ def test_a_forked_worker_has_its_own_connection(project: Project) -> None:
     """
     before, child, after = project.run("sqlalchemy", program).split()
     assert child not in (before, after)
+
+
+# Each shortens the pause between attempts, and creates the database's directory only after the first.
+STARTS_IN_OUTAGE = {
+    "knex": """
+        import { mkdirSync } from "node:fs";
+        import { setTimeout as sleep } from "node:timers/promises";
+        const { setTimeout } = globalThis;
+        globalThis.setTimeout = (call, ms) => setTimeout(call, ms === 5000 ? 10 : ms);
+        process.env.RATELIMIT_DATABASE_URL = "sqlite:///knex-later/limits.db";
+        const { db, start } = await import("./knex_store.mjs");
+        console.log(String(await start()));
+        mkdirSync("knex-later");
+        while (!(await db.schema.hasTable("ratelimit"))) await sleep(10);
+        process.exit();
+    """,
+    "sqlalchemy": """if True:
+        import os, time, sqlalchemy
+        sleep = time.sleep
+        time.sleep = lambda seconds: sleep(0.01 if seconds == 5 else seconds)
+        os.environ["RATELIMIT_DATABASE_URL"] = "sqlite:///python-later/limits.db"
+        from sqlalchemy_store import engine, start
+        print(start())
+        os.mkdir("python-later")
+        while not sqlalchemy.inspect(engine).has_table("ratelimit"):
+            sleep(0.01)
+    """,
+}
+
+
+@pytest.mark.parametrize("project", ["sqlite"], indirect=True)
+@each_stack
+def test_a_process_starts_without_its_database_and_creates_the_table_later(project: Project, stack: str) -> None:
+    assert project.run(stack, STARTS_IN_OUTAGE[stack]).lower() == "false\n"
 
 
 def program_of_guide(fence: str) -> str:
