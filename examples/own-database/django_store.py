@@ -19,7 +19,10 @@ Give the limiter a database alias of its own, so that its timeouts do not apply 
 Test the store at the end of wsgi.py or asgi.py. In `AppConfig.ready`, it would stop the migration that creates the
 table:
 
-    ratelimit.shared("1/second", name="ready", store=store).ready()
+    try:
+        ratelimit.shared("1/second", name="ready", store=store).ready()
+    except ConnectionError:  # A worker must be able to restart while the database is down.
+        logging.exception("the store for rate limits is not ready")
 
 Under gevent use PyMySQL, because mysqlclient blocks the whole process.
 """
