@@ -50,7 +50,7 @@ export function headSharesGet(limits, exchange, earlier) {
  * one lockout. In the peer, a short block raises the rate of a client that exceeds it.
  */
 export function lockoutKeepsCounters([own], exchange, earlier) {
-  const mayEndEarly = own.hasTwoWindows || own.blockMs < WINDOWS_MS[own.window];
+  const mayEndEarly = own.hourly < Infinity || own.blockMs < WINDOWS_MS[own.window];
   const wasBlocked = onSameRoute(exchange, earlier).some(
     (other) => isDenial(other.theirs) && other.atMs < exchange.atMs,
   );
@@ -65,12 +65,13 @@ export function cacheHitsAreFree([own], exchange, earlier) {
 
 /**
  * Nest, stricter: wrong passwords that never reach a limit with `afterGuards` can lock their client out. The peer lets
- * it guess forever. This looks at what the client sent, so it never excuses the lockout of one with only valid requests.
+ * it guess forever. Only what the peer has rejected can fill the replaced limit, so an outage or a cache hit is no excuse.
  */
 export function guessesLockOut([own, ...replaced], exchange, earlier) {
-  const guesses = onSameRoute(exchange, earlier).filter(({ request }) => request.wrongPassword);
-  const hasGuessed = ({ key }) => guesses.some(({ request }) => mayShareKey(key, request, exchange.request));
-  return own.afterGuards && isDenial(exchange.ours) && replaced.some(hasGuessed);
+  const guesses = onSameRoute(exchange, earlier).filter(({ theirs }) => theirs.startsWith("403"));
+  const isFull = ({ key, count }) =>
+    guesses.filter(({ request }) => mayShareKey(key, request, exchange.request)).length >= Math.min(count, own.hourly);
+  return own.afterGuards && isDenial(exchange.ours) && replaced.some(isFull);
 }
 
 function mayShareKey(key, one, other) {

@@ -67,7 +67,7 @@ export const ACCEPTED = [lockoutKeepsCounters, cacheHitsAreFree, guessesLockOut]
 export function limitsOn(description, name) {
   const { limit, inSecond, guard, allowsGuesses } = description[name] ?? {};
   const above = description[inSecond ? "second" : "first"]?.limit;
-  const traits = { hasTwoWindows: Boolean(description.hourly), afterGuards: guard === "after" };
+  const traits = { hourly: description.hourly ?? Infinity, afterGuards: guard === "after" };
   const own = { ...effective(description, above, limit), ...traits };
   if (allowsGuesses || description.provider === "none") return [own];
   return [own, effective(description, above), effective(description)];
