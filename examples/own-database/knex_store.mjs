@@ -82,17 +82,21 @@ export async function deleteExpired() {
   }
 }
 
-/** Creates the table, tests the store, and deletes expired rows every five minutes. If it returns false, it keeps trying. */
-export async function start() {
+async function prepare() {
   try {
     await createTable();
     await shared("1/second", { name: "ready", store }).ready(10_000);
+    return true;
   } catch (error) {
     // A process must be able to start while the database is down.
     console.error(`the store for rate limits is not ready: ${error.message || error.code}`);
-    setTimeout(start, 5000).unref();
+    setTimeout(prepare, 5000).unref();
     return false;
   }
+}
+
+/** Creates the table, tests the store, and deletes expired rows every five minutes. If it returns false, it keeps trying. */
+export async function start() {
   setInterval(() => deleteExpired().catch(console.error), 300_000).unref();
-  return true;
+  return prepare();
 }

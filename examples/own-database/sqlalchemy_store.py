@@ -103,10 +103,14 @@ def prepare() -> bool:
     return True
 
 
-def maintain(is_ready: bool) -> None:
-    while not is_ready:
+def prepare_later() -> None:
+    while True:
         time.sleep(5)
-        is_ready = prepare()
+        if prepare():
+            return
+
+
+def clean_forever() -> None:
     while True:
         time.sleep(300)
         try:
@@ -117,6 +121,8 @@ def maintain(is_ready: bool) -> None:
 
 def start() -> bool:
     """Prepares the store, and deletes expired rows every five minutes. If it returns False, it keeps trying."""
+    threading.Thread(target=clean_forever, daemon=True).start()
     is_ready = prepare()
-    threading.Thread(target=maintain, args=[is_ready], daemon=True).start()
+    if not is_ready:
+        threading.Thread(target=prepare_later, daemon=True).start()
     return is_ready

@@ -40,8 +40,8 @@ export function hasStarted(response: ServerResponse, reply?: Reply): boolean {
 export function admit(charges: Charges, isDenied: boolean, target: Target): boolean {
   const { response, reply, wasStarted } = target;
   releaseLater(charges, response, reply);
-  // A response that starts during the check is someone else's, such as a timeout's. One that had started before,
-  // such as an event stream, is waiting for the handler.
+  // A response that starts during the check is taken for someone else's, such as a timeout's, unless it may be a
+  // heartbeat. One that had started before, such as an event stream, is waiting for the handler.
   const startedDuringCheck = !wasStarted && hasStarted(response, reply);
   const isHeartbeat = target.allowsHeartbeat && response.headersSent && response.statusCode < 300;
   const isOver = response.writableEnded && (isDenied || !target.runsAfterEnd);
