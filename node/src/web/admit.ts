@@ -31,6 +31,17 @@ export function hasStarted(response: ServerResponse, reply?: Reply): boolean {
   return response.headersSent || reply?.sent === true;
 }
 
+/** Returns whether other code, such as a timeout, has taken over the response. */
+function isAnsweredElsewhere(target: Target, isDenied: boolean): boolean {
+  const { response, reply, wasStarted } = target;
+  if (response.writableEnded) return isDenied || !target.runsAfterEnd;
+  if (!hasStarted(response, reply)) return false;
+  // A response that started before the check, such as an event stream, is waiting for the handler.
+  if (wasStarted) return false;
+  const isHeartbeat = target.allowsHeartbeat && response.headersSent && response.statusCode < 300;
+  return !isHeartbeat;
+}
+
 /**
  * Sets the headers, and ties the request's releases and refunds to its response. Call it after each limit.
  *
@@ -38,19 +49,17 @@ export function hasStarted(response: ServerResponse, reply?: Reply): boolean {
  * already, or its client has left.
  */
 export function admit(charges: Charges, isDenied: boolean, target: Target): boolean {
-  const { response, reply, wasStarted } = target;
+  const { response, reply } = target;
   releaseLater(charges, response, reply);
-  // A response that starts during the check is taken for someone else's, such as a timeout's, unless it may be a
-  // heartbeat. One that had started before, such as an event stream, is waiting for the handler.
-  const startedDuringCheck = !wasStarted && hasStarted(response, reply);
-  const isHeartbeat = target.allowsHeartbeat && response.headersSent && response.statusCode < 300;
-  const isOver = response.writableEnded && (isDenied || !target.runsAfterEnd);
-  if ((startedDuringCheck && !isHeartbeat) || isOver) {
+  if (isAnsweredElsewhere(target, isDenied)) {
     charges.rollBack();
     refundLater(charges, response);
     return false;
   }
-  if (!response.headersSent) (target.setHeaders ?? setHeaders)(charges, response);
+  if (!response.headersSent) {
+    if (target.setHeaders) target.setHeaders();
+    else setHeaders(charges, response);
+  }
   holdForRefunds(charges, response);
   if (isDenied) {
     if (!response.headersSent || target.deniesAfterHeaders) return true;
