@@ -32,7 +32,7 @@ pub(crate) fn equivalent_status(headers: &HeaderMap) -> Option<StatusCode> {
         b"12" => 501,               // UNIMPLEMENTED
         b"14" => 503,               // UNAVAILABLE
         b"16" => 401,               // UNAUTHENTICATED
-        _ => 500,                   // INTERNAL, DATA_LOSS and UNKNOWN, as which clients read any other value
+        _ => 500,                   // INTERNAL, DATA_LOSS, UNKNOWN, or an invalid code
     };
     StatusCode::from_u16(status).ok()
 }

@@ -218,8 +218,8 @@ pub trait Backend: Shared {
         None
     }
 
-    /// Returns a test of concurrent writes, unless there is none or it has passed. Only `Failure::Stuck` proves a
-    /// mistake, so `ready` runs it last, and succeeds if its time runs out.
+    /// Returns a test of concurrent writes, unless there is none or it has passed. The test returns `Failure::Stuck`
+    /// if writes are not atomic. Any other failure, or a timeout, is inconclusive.
     fn race(&self) -> Option<Task<Result<(), Failure>>> {
         None
     }

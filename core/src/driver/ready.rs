@@ -29,7 +29,7 @@ struct Ready {
     key: String,
     has_taken: bool,
     call: Option<Call<Outcome>>,
-    /// When the time of the last call is up. The race gets what that call has left of it.
+    /// The deadline of the race, which counts from the start of the call before it.
     call_ends_ms: u64,
     verification: Option<Verification>,
     race: Option<Task<Result<(), Failure>>>,

@@ -24,7 +24,7 @@ export function isWindowed(given: unknown): given is Windowed {
   return isCompatible(given) && given.limit === undefined && ("max" in given || "timeWindow" in given);
 }
 
-/** Returns whether `max`, or its result, has its own window. A numeric string, as from the environment, is a count. */
+/** Returns whether `max` has its own window. A numeric string, as from the environment, is a count. */
 export function isPolicyString(max: unknown): max is string {
   return typeof max === "string" && /\d/.test(max) && Number.isNaN(Number(max));
 }

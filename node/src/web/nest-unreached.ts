@@ -92,7 +92,7 @@ async function count(limit: Replaced, counter: KeyParts, request: Routed, respon
 /** Returns the decision that a counter would give, and remembers whether it is used up. */
 async function lookUp(limit: Replaced, counter: KeyParts, cost: number): Promise<Decision> {
   const decision = await peek(limit.limiter, counter, cost);
-  // A store that has failed cannot tell that the counter was reset.
+  // While the store is down, keep a known denial: only the store can show that the counter was reset.
   const remembered = decision.degraded ? usedUp.get(limit.limiter)?.peek(counter) : undefined;
   if (remembered?.blocked) return remembered;
   const ms = decision.retryAfterMs || decision.resetAfterMs;

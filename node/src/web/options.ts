@@ -188,8 +188,8 @@ export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
    * Whether this limit returns its permit when a later limit denies the request. Defaults to `true`.
    *
    * Set it to `false` if a wrong credential can reach a later limit, as with optional authentication. Otherwise guesses
-   * are free once that limit is used up. Denied retries then count for this limit's key, such as a whole IP address,
-   * and `refundIf` is not called for them. A concurrency limit releases its place either way.
+   * are free once that limit is used up. With `false`, denied retries count for this limit's key, such as a whole IP
+   * address, and `refundIf` is not called for them. A concurrency limit releases its place either way.
    */
   readonly rollBack?: boolean | undefined;
   /**

@@ -28,7 +28,7 @@ pub struct SwapQueue {
     pub(super) process: u32,
     /// 1 once the functions have passed the sequential steps of `ready`.
     is_verified: AtomicU64,
-    /// How many of its races they have passed. With a distant database, one call has no time for all.
+    /// The number of races without two winners, over all calls of `ready`. With a slow database, one call runs only some.
     races: AtomicU64,
 }
 
