@@ -60,6 +60,8 @@ nav:
   - Concepts: docs/concepts.md
   - All pages: docs/README.md
   - Guides:
+      - docs/guides/recipes.md
+      - docs/guides/proxies.md
       - docs/guides/login.md
       - docs/guides/plans.md
       - docs/guides/pacing.md
@@ -88,7 +90,6 @@ nav:
       - docs/reference/file-store.md
       - docs/reference/cluster.md
       - docs/reference/*
-      - docs/decisions-format.md
   - Python API: [api/python/*]
   - TypeScript API: [api/typescript/*]
   - Rust API: api/rust.md

@@ -1,4 +1,5 @@
 // Cloudflare's Vitest integration, which evaluates each module of the package through Vite, inside workerd.
+// Its successor, @cloudflare/vitest-plugin, takes the same configuration but needs Node.js 22. These tests also run on 20.
 import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";

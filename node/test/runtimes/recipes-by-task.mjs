@@ -1,15 +1,29 @@
-// The checks for the sections of javascript-web.md that are about a task, with their variants for each framework.
+// The checks for the sections of the web pages that are about a task, with their variants for each framework.
 import assert from "node:assert/strict";
 import { HttpException } from "@nestjs/common";
 import { blocksOf } from "../support/pages.mjs";
 import { until } from "../support/programs.mjs";
 import { seen, start, statuses } from "../support/servers.mjs";
 import { warnings } from "../support/web-warnings.mjs";
-import { from, header, limits, load, next, onApp, passes, post, sections, serve, WEB, write } from "./recipes.mjs";
+import {
+  BY_TASK,
+  from,
+  header,
+  limits,
+  load,
+  next,
+  onApp,
+  passes,
+  post,
+  sections,
+  serve,
+  WEB,
+  write,
+} from "./recipes.mjs";
 
 /** Returns the rows of a section's table of frameworks: each the name of a test application, and the code in its cells. */
 function rowsOf(title, count) {
-  const rows = [...sections.get(`${WEB}#${title}`).matchAll(/^\| (Fastify|Koa|Hono|Nest) (.*)/gm)];
+  const rows = [...sections.get(`${BY_TASK}#${title}`).matchAll(/^\| (Fastify|Koa|Hono|Nest) (.*)/gm)];
   assert.equal(rows.length, count);
   return rows.map(([, name, cells]) => [
     name.replace("Nest", "Nest on Express"),
@@ -27,9 +41,9 @@ const LOG_IN = {
   "Nest on Express": (request, user) => Object.assign(request, { user }),
 };
 
-/** Returns an application in Fastify, Koa or Hono that allows 3 requests. */
-function programIn(name, { create = `new ${name}()`, before = "", options = "" }) {
-  const [entry, limit] = [name.toLowerCase(), `{ limit: "sliding 3/day", ${options} }`];
+/** Returns an application in Fastify, Koa or Hono that allows `count` requests. */
+function programIn(name, { create = `new ${name}()`, before = "", options = "", count = 3 }) {
+  const [entry, limit] = [name.toLowerCase(), `{ limit: "sliding ${count}/day", ${options} }`];
   return [
     `import ${name === "Hono" ? "{ Hono }" : name} from "${entry}";`,
     `import { byIp, rateLimit } from "ratelimit-rs/${entry}";`,
@@ -40,35 +54,27 @@ function programIn(name, { create = `new ${name}()`, before = "", options = "" }
 }
 
 export const TASKS = {
-  "Behind a proxy": onApp(async (app) => {
-    seen.peer = "10.0.0.1";
-    for (const path of ["/shop", "/news"]) {
-      await limits(app, path, 100, from("203.0.113.1"));
-      await limits(app, path, 0, from("192.0.2.1, 203.0.113.1"));
-      await passes(app, path, 1, from("203.0.113.2"));
-    }
-    const forwarded = "203.0.113.7, 198.51.100.4";
-    assert.deepEqual(JSON.parse((await app.ask("/proxies", from(forwarded))).body), { forwarded });
-  }),
   async "Who is limited"(context, code) {
     const app = await serve(context, code);
     const ada = header("x-token", "ada-secret");
-    await limits(app, "/search", 3);
+    await limits(app, "/search", 20);
     await limits(app, "/search", 0, header("x-token", "invented"));
-    await limits(app, "/search", 3, ada);
+    await limits(app, "/search", 100, ada);
     await limits(app, "/api", 1000, header("x-api-key", "a"));
     await passes(app, "/api", 0, header("x-api-key", "b"));
     assert.equal(await next(app, "/api", 0), 403);
     for (const [peer, exports] of [
-      ["203.0.113.1", 2],
-      ["203.0.113.2", 1],
+      ["203.0.113.1", 3],
+      ["203.0.113.2", 3],
+      ["203.0.113.4", 3],
+      ["203.0.113.5", 1],
     ]) {
       seen.peer = peer;
       for (const who of [ada, {}]) await limits(app, "/account", 20, who);
       await limits(app, "/export", exports, post({}));
     }
     seen.peer = "203.0.113.3";
-    await statuses(app, "/search", 100, header("x-token", "guessed"));
+    await statuses(app, "/search", 300, header("x-token", "guessed"));
     await limits(app, "/account", 0, ada);
 
     for (const [name, key] of rowsOf("Who is limited", 4)) {
@@ -93,18 +99,115 @@ export const TASKS = {
     for (const [name, setting, skip] of rowsOf("Exempt some addresses", 3)) {
       const isOption = setting.startsWith("key:");
       const options = `${isOption ? `${setting}, ` : ""}skip: ${skip}`;
-      const program = programIn(name, { create: isOption ? undefined : setting, options });
+      const program = programIn(name, { create: isOption ? undefined : setting, options, count: 20 });
       apps.push(await serve(context, code.slice(0, code.indexOf("app.set")) + program));
     }
     seen.peer = "10.0.0.1";
     for (const app of apps) {
       for (const address of ["203.0.113.7", "::ffff:203.0.113.7", "2001:db8:1:2::3"])
-        await passes(app, "/", 4, from(address));
-      await limits(app, "/", 3, from("203.0.113.7, 192.0.2.1"));
-      await limits(app, "/", 3, from("192.0.2.2"));
+        await passes(app, "/", 21, from(address));
+      await limits(app, "/", 20, from("203.0.113.7, 192.0.2.1"));
+      await limits(app, "/", 20, from("192.0.2.2"));
     }
     assert.equal(isOffice(undefined), false);
   },
+  async "Log denials"(context, code) {
+    const logDenial = code.slice(0, code.indexOf("app.use"));
+    const others = rowsOf("Log denials", 3).map(
+      ([name, before]) =>
+        logDenial.replace("/express", `/${name.toLowerCase()}`) + programIn(name, { before, count: 5 }),
+    );
+    const { mock } = context.mock.method(console, "warn", () => {});
+    for (const program of [code, ...others]) {
+      mock.resetCalls();
+      const app = await serve(context, program);
+      await passes(app, "/", 4);
+      assert.equal(JSON.parse((await app.ask("/")).body).status, 429);
+      await until(
+        () => mock.callCount(),
+        (count) => count > 0,
+      );
+      assert.match(mock.calls.map((call) => call.arguments).join("\n"), /^denied \S+ for [\d.]+ s$/);
+    }
+  },
+  async "Read the remaining requests in a handler"(context, code) {
+    const app = await serve(context, code);
+    assert.equal((await app.ask("/quota")).body, '{"remaining":4}');
+    const down = '{ name: "quota", store: () => Promise.reject(new Error("down")) }';
+    const open = await serve(context, code.replace(/rateLimit\(".*?"\)/, `rateLimit("3/day", ${down})`));
+    assert.equal((await open.ask("/quota")).body, '{"remaining":null}');
+    assert.match(warnings.pop().message, /so calls are allowed/);
+    const { disableLimits } = await load('import { disableLimits } from "ratelimit-rs/express";', "disableLimits");
+    context.after(disableLimits());
+    assert.equal((await app.ask("/quota")).body, '{"remaining":null}');
+  },
+  async "Reset a client"(context, recipe) {
+    const code = blocksOf(sections.get(`${BY_TASK}#Who is limited`))[0] + recipe;
+    const [app, { unblock }] = [await serve(context, code), await serve(context, code, "app, unblock")];
+    const [wrong, right] = ["0", "314159"].map((code) => ({ ...post({ code }), ...header("x-token", "ada-secret") }));
+    await passes(app, "/verify", 1, wrong);
+    assert.equal(await next(app, "/verify", 0, right), 200);
+    await limits(app, "/verify", 3, wrong);
+    await unblock(42);
+    await limits(app, "/verify", 3, wrong);
+  },
+  "Settle the true cost": onApp(async (app) => {
+    await passes(app, "/chat", 20, post({}));
+    await limits(app, "/chat", 4, post({ prompt: "hi" }));
+  }),
+  "Degrade instead of denying": onApp(async (express) => {
+    for (const text of ["fresh", "fresh", "fresh", "cached"]) {
+      const { status, body } = await express.ask("/news");
+      assert.deepEqual([status, body], [200, `"${text}"`]);
+    }
+  }),
+  async "Change a limit at runtime"(context, code) {
+    const app = await serve(context, code.replace("/minute", "/366d"), "app, flags");
+    await passes(app, "/", 5);
+    app.flags.search = 5;
+    await limits(app, "/", 0);
+  },
+  async "Delay requests instead of denying"(context, code) {
+    const program = `import { ManualClock } from "ratelimit-rs";
+      const clock = new ManualClock(0);\n${code.replace('/second"', '/second", { clock }')}
+      app.get("/", (_, response) => response.json(clock.nowMs));`;
+    const app = await serve(context, program, "app, clock, pace");
+    const { mock } = context.mock.method(app.pace, "consume");
+    await passes(app, "/", 4);
+    const sixth = app.ask("/");
+    await until(
+      () => mock.callCount(),
+      (count) => count === 6,
+    );
+    app.clock.advance(1000);
+    assert.equal((await sixth).body, "1000");
+    app.pace.block(seen.peer, { ms: 11_000 });
+    await limits(app, "/", 0);
+    seen.peer = "192.0.2.2";
+    await passes(app, "/", 4);
+  },
+  async "Custom responses"(context, program) {
+    const express = await serve(context, program);
+    await limits(express, "/api", 5);
+    const denied = await express.ask("/api");
+    assert.ok(JSON.parse(denied.body).wait > 0 && denied.headers["retry-after"] > 0);
+
+    const rows = [...sections.get(`${BY_TASK}#Custom responses`).matchAll(/^\| `?(\w+).* \| `(\(.*)` \|$/gm)];
+    assert.equal(rows.length, 6);
+    for (const [, framework, code] of rows) {
+      const name = { Express: "Express 5", Nest: "Nest on Express" }[framework] ?? framework;
+      const onDenied = new Function("HttpException", `return ${code}`)(HttpException);
+      const app = await start(context, name, () => [
+        { path: "/", limits: [["sliding 1/day", { key: () => "ada", onDenied }]] },
+      ]);
+      await limits(app, "/", 1);
+      const { headers, body } = await app.ask("/");
+      assert.ok(body.includes("slow down") && headers["retry-after"] > 0, name);
+    }
+  },
+};
+
+export const ATTACHING = {
   async "Use one limit in several files"(context) {
     const blocks = blocksOf(sections.get(`${WEB}#Use one limit in several files`));
     for (const block of blocks) write(block, /^\/\/ (\S+)/.exec(block)[1]);
@@ -122,45 +225,6 @@ export const TASKS = {
     await limits(fastify, "/a", 3);
     await limits(fastify, "/b", 0);
   },
-  async "Log denials"(context, code) {
-    const logDenial = code.slice(0, code.indexOf("app.use"));
-    const others = rowsOf("Log denials", 3).map(
-      ([name, before]) => logDenial.replace("/express", `/${name.toLowerCase()}`) + programIn(name, { before }),
-    );
-    const { mock } = context.mock.method(console, "warn", () => {});
-    for (const program of [code, ...others]) {
-      mock.resetCalls();
-      const app = await serve(context, program);
-      await passes(app, "/", 2);
-      assert.equal(JSON.parse((await app.ask("/")).body).status, 429);
-      await until(
-        () => mock.callCount(),
-        (count) => count > 0,
-      );
-      assert.match(mock.calls.map((call) => call.arguments).join("\n"), /^denied \S+, retry in \d+ ms$/);
-    }
-  },
-  async "The decision in a handler"(context, code) {
-    const app = await serve(context, code);
-    assert.equal((await app.ask("/quota")).body, '{"remaining":2}');
-    const down = '{ name: "quota", store: () => Promise.reject(new Error("down")) }';
-    const open = await serve(context, code.replace(/rateLimit\(".*?"\)/, `rateLimit("3/day", ${down})`));
-    assert.equal((await open.ask("/quota")).body, '{"remaining":null}');
-    assert.match(warnings.pop().message, /so calls are allowed/);
-    const { disableLimits } = await load('import { disableLimits } from "ratelimit-rs/express";', "disableLimits");
-    context.after(disableLimits());
-    assert.equal((await app.ask("/quota")).body, '{"remaining":null}');
-  },
-  async "Reset a client"(context, recipe) {
-    const code = blocksOf(sections.get(`${WEB}#Who is limited`))[0] + recipe;
-    const [app, { unblock }] = [await serve(context, code), await serve(context, code, "app, unblock")];
-    const [wrong, right] = ["0", "123456"].map((code) => ({ ...post({ code }), ...header("x-token", "ada-secret") }));
-    await passes(app, "/verify", 1, wrong);
-    assert.equal(await next(app, "/verify", 0, right), 200);
-    await limits(app, "/verify", 3, wrong);
-    await unblock(42);
-    await limits(app, "/verify", 3, wrong);
-  },
   "Concurrency limits": onApp(async (app) => {
     const open = () => fetch(`http://127.0.0.1:${app.port}/events`);
     const streams = [await open(), await open(), await open()];
@@ -172,31 +236,19 @@ export const TASKS = {
     await until(open, ({ ok }) => ok);
     await streams[1].body.cancel();
   }),
-  "Settle the actual cost": onApp(async (app) => {
-    await passes(app, "/chat", 20, post({}));
-    await limits(app, "/chat", 4, post({ prompt: "hi" }));
-  }),
-  async "Custom responses"(context, program) {
-    const express = await serve(context, program);
-    await limits(express, "/api", 3);
-    const denied = await express.ask("/api");
-    assert.ok(JSON.parse(denied.body).retryAfterMs > 0 && denied.headers["retry-after"] > 0);
-    for (const text of ["fresh", "fresh", "fresh", "cached"]) {
-      const { status, body } = await express.ask("/news");
-      assert.deepEqual([status, body], [200, `"${text}"`]);
-    }
+};
 
-    const rows = [...sections.get(`${WEB}#Custom responses`).matchAll(/^\| `?(\w+).* \| `(\(.*)` \|$/gm)];
-    assert.equal(rows.length, 6);
-    for (const [, framework, code] of rows) {
-      const name = { Express: "Express 5", Nest: "Nest on Express" }[framework] ?? framework;
-      const onDenied = new Function("HttpException", `return ${code}`)(HttpException);
-      const app = await start(context, name, () => [
-        { path: "/", limits: [["sliding 1/day", { key: () => "ada", onDenied }]] },
-      ]);
-      await limits(app, "/", 1);
-      const { headers, body } = await app.ask("/");
-      assert.ok(body.includes("slow down") && headers["retry-after"] > 0, name);
+export const PROXIES = {
+  "Declare your proxies": onApp(async (app) => {
+    seen.peer = "10.0.0.1";
+    for (const path of ["/shop", "/news"]) {
+      await limits(app, path, 100, from("203.0.113.1"));
+      await limits(app, path, 0, from("192.0.2.1, 203.0.113.1"));
+      await passes(app, path, 1, from("203.0.113.2"));
     }
-  },
+  }),
+  "Find the number of proxies": onApp(async (app) => {
+    const forwarded = "192.0.2.99, 203.0.113.9, 198.51.100.4";
+    assert.deepEqual(JSON.parse((await app.ask("/proxies", from(forwarded))).body), { forwarded });
+  }),
 };

@@ -10,10 +10,11 @@ import { pathToFileURL } from "node:url";
 import { startRedis } from "../support/redis.mjs";
 import { seen, served } from "../support/servers.mjs";
 import { expectWarnings, warnings } from "../support/web-warnings.mjs";
-import { TASKS } from "./recipes-by-task.mjs";
+import { ATTACHING, PROXIES, TASKS } from "./recipes-by-task.mjs";
+import "./recipes-in-outage.mjs";
 import {
-  WEB, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, post, redis, sections, serve,
-  write,
+  BY_TASK, WEB, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, post, redis, sections,
+  serve, write,
 } from "./recipes.mjs";
 import { stopwatch } from "../support/time.mjs";
 
@@ -159,7 +160,9 @@ const TESTS = "docs/guides/tests.md";
 /** The check of each section, by page and title. */
 const RECIPES = {
   [QUICK_START]: { "Share the limit through Redis": sharesLimit(5) },
-  [WEB]: { ...FRAMEWORKS, ...TASKS, "Multiple processes": sharesLimit(50) },
+  [WEB]: { ...FRAMEWORKS, ...ATTACHING },
+  [BY_TASK]: { ...TASKS, "Multiple processes": sharesLimit(100) },
+  "docs/guides/proxies.md": PROXIES,
   [LOGIN]: LOGINS,
   "docs/guides/plans.md": PLANS,
   [TESTS]: {

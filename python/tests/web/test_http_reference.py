@@ -163,29 +163,6 @@ def test_the_reasons_for_a_denial() -> None:
         assert ("x-ratelimit-saturated" in headers) == (answer.status == 503)
 
 
-def test_a_custom_denial(page: Page) -> None:
-    assert_is_shown("Choose the status and body", last_of(4, served(page["free_plan"])))
-
-
-def test_a_limit_per_api_key(page: Page) -> None:
-    app = served(page["per_api_key"])
-    sent = [(b"ada", "192.0.2.1"), (b"ada", "192.0.2.2"), (b"bob", "192.0.2.1")]
-    assert [passed(app, lines=[("x-api-key", key)], peer=peer) for key, peer in sent] == [3, 0, 3]
-    assert call(app).status == 403
-
-
-def test_the_address_behind_proxies(page: Page) -> None:
-    heading = "Find the client's address behind proxies"
-    [forwarded] = re.findall("`X-Forwarded-For: (.*?)`", section(heading))
-    table = {code_in(proxies): code_in(key) for proxies, key, _ in rows(heading)}
-    headers = {"x-forwarded-for": forwarded}
-    assert len(table) == 5
-    assert {proxies: client("10.0.0.2", headers, trusted_proxies=json.loads(proxies)) for proxies in table} == table
-    for limit in (page["by_number"], page["by_networks"]):
-        call(served(limit), peer="10.0.0.2", lines=[("x-forwarded-for", forwarded.encode())])
-        assert limit.limiter.remaining("203.0.113.9") == 2
-
-
 @pytest.mark.parametrize("row", rows("Limit IPv6 clients"), ids=lambda row: code_in(row[0]))
 def test_the_key_of_an_ipv6_client(row: list[str]) -> None:
     address, key, wider_key = map(code_in, row)
@@ -224,25 +201,8 @@ def test_only_failures_count(page: Page) -> None:
     assert ";a=2;" in dict(answers[4].headers)["ratelimit"]
 
 
-def test_settling(page: Page) -> None:
-    assert ";a=900;" in dict(call(page["app"], "/export").headers)["ratelimit"]
-    assert page["rows"].limiter.remaining("192.0.2.1") == 970
-
-
-def test_a_reset_forgives_the_failures_of_one_account(page: Page) -> None:
-    def unlock(account: str, *pins: bytes) -> list[int]:
-        return [call(page["app"], f"/unlock/{account}", "POST", lines=[("x-pin", pin)]).status for pin in pins]
-
-    assert unlock("ada", b"1", b"2", b"4711", b"3", b"4", b"5") == [401, 401, 200, 401, 401, 401]
-    assert (unlock("bob", b"4711"), unlock("ada", b"6")) == ([200], [429])
-
-
 def test_a_dry_run_only_logs(page: Page, caplog: pytest.LogCaptureFixture) -> None:
     answer = last_of(4, page["app"], "/items/7")
     assert (answer.status, set(dict(answer.headers))) == (200, {"content-type", "content-length"})
     [line] = blocks("text", section("Dry runs"))
     assert ("ratelimit", logging.INFO, line.strip()) in caplog.record_tuples
-
-
-def test_a_soft_limit(page: Page) -> None:
-    assert [json.loads(call(page["app"], "/feed").body) for _ in range(4)] == ["fresh"] * 3 + ["cached"]

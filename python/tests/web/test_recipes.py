@@ -35,6 +35,8 @@ ROOT = Path(__file__).parents[3]
 FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 QUICK_START = "quickstart/python.md"
 WEB = "languages/python-web.md"
+RECIPES = "guides/recipes.md"
+PROXIES = "guides/proxies.md"
 LOGIN = "guides/login.md"
 PLANS = "guides/plans.md"
 MIGRATING = "guides/migrating-python.md"
@@ -46,7 +48,10 @@ class Page(dict[str, Any]):
     def __init__(self, name: str, redis_url: str, blocks: int | None = None) -> None:
         super().__init__(__name__="page")
         self.text = (ROOT / "docs" / name).read_text("utf-8")
-        exec("\n".join(FENCE.findall(self.text)[:blocks]).replace("redis://localhost:6379", redis_url), self)
+        code = "\n".join(FENCE.findall(self.text)[:blocks]).replace("redis://localhost:6379", redis_url)
+        if name == RECIPES:  # Its tests send their requests through a proxy.
+            code = code.replace("trusted_proxies=0", "trusted_proxies=1")
+        exec(code, self)
 
     def inline(self, start: str, around: str = "{}", **names: Any) -> Any:
         """Evaluates the code in a sentence or a table that begins so."""
@@ -191,7 +196,7 @@ def test_a_suspension_leaves_the_quota_alone(load: Load) -> None:
 
 def test_custom_responses(load: Load) -> None:
     page = load(WEB)
-    polite = page["polite"].asgi(Response())
+    polite = load(RECIPES)["polite"].asgi(Response())
     assert (passed(polite), call(polite).body) == (5, b'{"wait": 60.0}')
     assert (passed(page["web"], "/search"), call(page["web"], "/search").body) == (5, b"Come back in 1 s")
     page["app"].get("/guarded")(ratelimit.limit("sliding 2/hour")(lambda: ""))
@@ -303,7 +308,8 @@ def hello(_: Any) -> HttpResponse:
 def test_the_views_of_django(load: Load, server: str) -> None:
     page, migrating = load(WEB), load(MIGRATING)
     api = type("Api", (APIView,), page.inline("throttle_classes =", "dict({})") | {"post": staticmethod(hello)})
-    replaced = migrating.inline("@limits.limit(", limits=ratelimit.web.Limits(store="memory://", prefix=server))(hello)
+    [decorator] = re.findall(r"(?m)^@(limits\.limit.*\.django)$", migrating.text)
+    replaced = eval(decorator, {"limits": ratelimit.web.Limits(store="memory://", prefix=server)})(hello)
     views = [page["send_message"], page["Feedback"].as_view(), api.as_view(), replaced, hello]
     options = ['methods=["POST', "key=by_header", 'methods=["DELETE']
     views += [migrating.with_option(option).django(hello) for option in [*options, "key=lambda request: request.POST"]]

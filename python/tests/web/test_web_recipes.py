@@ -1,95 +1,34 @@
-"""Each recipe of docs/languages/python-web.md does what the page says, in FastAPI, Flask and Django."""
+"""Each recipe of docs/guides/recipes.md does what the page says, in FastAPI, Flask and Django."""
 
-import importlib
+import asyncio
 import json
-import sys
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-import flask
 import pytest
 from conftest import Redis
 from django.http import HttpResponse
 from django.urls import path
-from fastapi import Depends, FastAPI, HTTPException, Request
-from fastapi.responses import PlainTextResponse
-from fastapi.testclient import TestClient
+from fastapi import FastAPI, Request
+from fastapi.responses import JSONResponse, PlainTextResponse
 from interfaces import call, django_site, passed
+from recipe_site import USER_IDS, Site, user_of, via_proxy
 from rest_framework.authentication import BaseAuthentication
 from rest_framework.views import APIView
-from test_recipes import FENCE, WEB, Page
+from test_recipes import RECIPES, Page
 
 import ratelimit
 from ratelimit.testing import limits_off, use_clock
-from ratelimit.web import Limits, RateLimit, RateLimitMiddleware, by_ip
-
-Handler = Callable[[Any], object]
-USER_IDS = {"fastapi": "request.state.user_id", "flask": "g.user_id", "django": "request.user.pk"}
-
-
-def user_of(request: Any) -> int | None:
-    return int(request.headers.get("x-user", 0)) or None
-
-
-def authenticate_in_django(get_response: Callable[[Any], Any]) -> Callable[[Any], Any]:
-    def middleware(request: Any) -> Any:
-        request.user = SimpleNamespace(pk=user_of(request))
-        return get_response(request)
-
-    return middleware
-
-
-class Site:
-    """Serves a route behind authentication and limits, in one framework."""
-
-    def __init__(self, framework: str, page: Page, stack: ExitStack) -> None:
-        self.framework, self.page, self._stack = framework, page, stack
-        # The reader replaces the body of this function with the entry in the page's table.
-        page["g"] = flask.g
-        page["user_id"].__code__ = page.inline(USER_IDS[framework], "lambda request: {}").__code__
-
-    def serve(self, *names: str, handler: Handler = lambda _: "") -> Any:
-        """Returns an application whose route `/` has the page's limits of these names, outermost first."""
-        return getattr(self, f"_{self.framework}")([self.page[name] for name in names], handler)
-
-    def _fastapi(self, limits: list[RateLimit], handler: Handler) -> Any:
-        async def authenticate(request: Request) -> None:
-            request.state.user_id = user_of(request)
-
-        app = FastAPI()
-        app.add_middleware(RateLimitMiddleware)
-
-        @app.get("/", dependencies=[Depends(authenticate), *(limit.fastapi() for limit in limits)])
-        async def view(request: Request) -> PlainTextResponse:
-            return PlainTextResponse(str(handler(request)))
-
-        return app
-
-    def _flask(self, limits: list[RateLimit], handler: Handler) -> Any:
-        app = flask.Flask("shop")
-        app.before_request(lambda: setattr(flask.g, "user_id", user_of(flask.request)))
-        view: Any = lambda: str(handler(flask.request))  # noqa: E731
-        for limit in reversed(limits):
-            view = limit.flask(view)
-        app.get("/")(view)
-        return app
-
-    def _django(self, limits: list[RateLimit], handler: Handler) -> Any:
-        view: Any = lambda request: HttpResponse(str(handler(request)))  # noqa: E731
-        for limit in reversed(limits):
-            view = limit.django(view)
-        middleware = [f"{__name__}.authenticate_in_django", *self.page["MIDDLEWARE"]]
-        return self._stack.enter_context(django_site("wsgi", [path("", view)], MIDDLEWARE=middleware))
+from ratelimit.web import Limits, RateLimit, RateLimitMiddleware
 
 
 @pytest.fixture
 def page(redis: Redis) -> Iterator[Page]:
     with use_clock(ratelimit.ManualClock()):
-        yield Page(WEB, redis.url)
+        yield Page(RECIPES, redis.url)
 
 
 @pytest.fixture(params=USER_IDS)
@@ -98,31 +37,11 @@ def site(request: pytest.FixtureRequest, page: Page) -> Iterator[Site]:
         yield Site(request.param, page, stack)
 
 
-def via_proxy(forwarded_for: str, user: int = 0) -> Any:
-    """Returns the arguments of a request that arrives through a proxy."""
-    return {"peer": "10.0.0.1", "lines": [("x-forwarded-for", forwarded_for.encode()), ("x-user", b"%d" % user)]}
-
-
 def test_workers_share_a_limit(site: Site, redis: Redis) -> None:
     site.page["across_workers"].limiter.reset("192.0.2.80")
-    other_worker = Page(WEB, redis.url)["across_workers"].asgi(PlainTextResponse())
+    other_worker = Page(RECIPES, redis.url)["across_workers"].asgi(PlainTextResponse())
     assert passed(other_worker, times=97, peer="192.0.2.80") == 97
     assert passed(site.serve("across_workers"), peer="192.0.2.80") == 3
-
-
-@pytest.mark.parametrize("name", ["behind_one_proxy", "behind_a_network"])
-def test_proxies(site: Site, name: str) -> None:
-    app, chains = site.serve(name), ["192.0.2.6, 203.0.113.9", "203.0.113.8"]
-    assert passed(app, times=101, **via_proxy("203.0.113.9")) == 100
-    assert [call(app, **via_proxy(chain)).status for chain in chains] == [429, 200]
-
-
-def test_finding_the_number_of_proxies(site: Site) -> None:
-    app, chain = site.serve(handler=site.page["proxy_report"]), "192.0.2.99, 203.0.113.9, 198.51.100.4"
-    assert f"```text\n{call(app, **via_proxy(chain)).body.decode()}\n```" in site.page.text
-    for count, key in [(2, b"203.0.113.9"), (3, b"192.0.2.99")]:
-        site.page["client_ip"] = by_ip(trusted_proxies=count)
-        assert call(app, **via_proxy(chain)).body.startswith(b"key: %s," % key)
 
 
 def test_users_and_guests(site: Site) -> None:
@@ -155,10 +74,17 @@ def test_a_list_with_a_missing_part_leaves_guests_unlimited(site: Site) -> None:
     assert [passed(app, **via_proxy("203.0.113.1", user)) for user in (0, 42)] == [8, 2]
 
 
+def test_address_and_user_together(site: Site) -> None:
+    app = site.serve("accounts")
+    for address in ("203.0.113.1", "203.0.113.2"):
+        assert [passed(app, times=21, **via_proxy(address, user)) for user in (0, 42)] == [20, 20]
+
+
 def test_api_keys(site: Site) -> None:
     app = site.serve("per_api_key")
     site.page["per_api_key"].limiter.charge("a", 997)
     assert [passed(app, lines=[("x-api-key", key)]) for key in (b"a", b"b")] == [3, 8]
+    assert call(app, lines=[("x-api-key", b"a")], peer="192.0.2.2").status == 429
     assert call(app).status == 403
 
 
@@ -184,106 +110,6 @@ def test_a_limit_that_changes_at_runtime_keeps_its_counts(site: Site) -> None:
     assert call(app).status == 429
 
 
-def test_static_files(page: Page, tmp_path: Path) -> None:
-    (tmp_path / "site.css").write_text("")
-    skips = [page.inline(f"skip=lambda request: request.{name}", "dict({})") for name in ("path", "scope")]
-    for options, count in [({}, 2), ({"per_route": True}, 8), (skips[0], 8)]:
-        app = flask.Flask("shop", static_folder=tmp_path, static_url_path="/static")
-        RateLimit("sliding 2/hour", **options).init_app(app)
-        statuses = [app.test_client().get("/static/site.css", buffered=True).status_code for _ in range(8)]
-        assert statuses.count(200) == count
-    limited = RateLimit("sliding 2/hour", **skips[1]).asgi(PlainTextResponse())
-    assert [passed(limited, url) for url in ("/static/site.css", "/")] == [8, 2]
-
-
-def test_websocket_messages(page: Page) -> None:
-    replies = []
-    for _ in range(3):
-        with TestClient(page["app"]).websocket_connect("/chat") as socket:
-            socket.send_text("hello")
-            replies.append(socket.receive_text())
-    assert replies == ["hello", "hello", "slow down"]
-
-
-def test_requests_that_end_before_their_limit(page: Page) -> None:
-    def check_token(request: Request) -> None:
-        if "x-token" not in request.headers:
-            raise HTTPException(401)
-
-    api, token = page["api"], [("x-token", b"valid")]
-    api.get("/private", dependencies=[Depends(check_token), page["generous"].fastapi()])(lambda: "")
-    assert passed(api, "/private", times=12, lines=token) == 12
-    assert [call(api, "/private").status for _ in range(11)] == [401] * 10 + [429]
-    assert call(api, "/private", lines=token).status == 429
-
-
-VIEWS = {
-    "fastapi": """
-from fastapi import APIRouter
-router = APIRouter()
-@router.post("/signup", dependencies=[signup.fastapi()])
-def view(): return ""
-""",
-    "flask": """
-from flask import Blueprint
-router = Blueprint(__name__.replace(".", "_"), __name__)
-@router.post("/signup")
-@signup.flask
-def view(): return ""
-""",
-    "django": """
-from django.http import HttpResponse
-@signup.django
-def view(request): return HttpResponse()
-""",
-}
-
-
-def test_limits_in_several_files(site: Site, redis: Redis, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    [shared_file] = [block for block in FENCE.findall(site.page.text) if block.startswith("# shop/limits.py")]
-    if site.framework == "django":
-        group = next(line for line in shared_file.splitlines() if line.startswith("limits = "))
-        shared_file = shared_file.replace(group, "from ratelimit.web.django import limits")
-    (tmp_path / "shop").mkdir()
-    (tmp_path / "shop/limits.py").write_text(shared_file)
-    for name in ("a", "b"):
-        (tmp_path / f"shop/{name}.py").write_text(site.page.inline("from shop", "{!r}") + VIEWS[site.framework])
-    monkeypatch.syspath_prepend(tmp_path)
-    modules = {name: importlib.import_module(f"shop.{name}") for name in ("a", "b")}
-    for name in ("shop", "shop.limits", "shop.a", "shop.b"):
-        del sys.modules[name]
-
-    limits, prefix = modules["a"].limits, uuid.uuid4().hex
-    with ExitStack() as stack:
-        app: Any
-        if site.framework == "fastapi":
-            app = FastAPI()
-            for name, module in modules.items():
-                app.include_router(module.router, prefix=f"/{name}")
-            limits.configure(store=redis.url, prefix=prefix)
-        elif site.framework == "flask":
-            app = flask.Flask("shop")
-            app.config.update(RATELIMIT_STORAGE_URI=redis.url, RATELIMIT_KEY_PREFIX=prefix)
-            limits.init_app(app)
-            for name, module in modules.items():
-                app.register_blueprint(module.router, url_prefix=f"/{name}")
-        else:
-            urls = [path(f"{name}/signup", module.view) for name, module in modules.items()]
-            settings = {"store": redis.url, "prefix": prefix}
-            app = stack.enter_context(django_site("wsgi", urls, RATELIMIT_DEFAULTS=settings))
-        assert [passed(app, f"/{name}/signup", "POST", times=3) for name in modules] == [3, 2]
-    assert ratelimit.shared("sliding 5/hour", name=f"{prefix}.signup", store=redis.url).remaining("192.0.2.1") == 0
-
-
-def test_one_configuration(page: Page, redis: Redis) -> None:
-    mails = ratelimit.shared("sliding 3/hour", name="staging.mail", store=redis.url)
-    mails.reset(42)
-    assert [page["may_send_mail"](42) for _ in range(4)] == [True, True, True, False]
-    assert mails.remaining(42) == 0
-    page["limits"].enabled = False
-    assert page["may_send_mail"](42)
-
-
 def test_a_custom_body(site: Site) -> None:
     app = site.serve("polite")
     assert passed(app) == 5
@@ -291,10 +117,13 @@ def test_a_custom_body(site: Site) -> None:
     assert (json.loads(denied.body), dict(denied.headers)["retry-after"]) == ({"wait": 60.0}, "60")
 
 
-def test_an_exception_handler_of_fastapi(page: Page) -> None:
-    page.inline("@app.exception_handler")(lambda _, error: PlainTextResponse(str(error.retry_after), 429))
-    assert passed(page["app"], "/reports", "POST") == 5
-    assert float(call(page["app"], "/reports", "POST").body) == 60
+def test_a_custom_status(page: Page) -> None:
+    limit = RateLimit("sliding 3/day", on_denied=lambda _, __: page.inline("JSONResponse(", JSONResponse=JSONResponse))
+    limit.limiter.charge("192.0.2.1", 3)
+    denied = call(limit.asgi(PlainTextResponse()))
+    assert (denied.status, json.loads(denied.body)) == (402, {"error": "upgrade"})
+    expected = {("retry-after", "86400"), ("ratelimit", '"default";a=0;w=86400;r=0;t=86400')}
+    assert expected <= set(denied.headers)
 
 
 @pytest.mark.parametrize("is_in_group", [False, True])
@@ -318,7 +147,7 @@ def test_one_notification_for_each_client(site: Site, caplog: pytest.LogCaptureF
 
 
 def test_the_remaining_requests(site: Site) -> None:
-    app = site.serve("behind_one_proxy", "reports", handler=site.page["remaining"])
+    app = site.serve("per_address", "polite", handler=site.page["remaining"])
     assert call(app).body == b"4"
     with limits_off():
         assert call(app).body == b"None"
@@ -333,30 +162,58 @@ def test_no_remaining_requests_are_shown_while_the_store_is_down(site: Site) -> 
     assert (answer.status, answer.body) == (200, b"None")
 
 
-def test_a_reset_in_the_handler(site: Site) -> None:
-    codes = iter(["0"] * 4 + ["314159"] + ["0"] * 5)
+def test_a_reset_in_the_handler_forgives_one_user(site: Site) -> None:
+    site.page["codes"].clear()
+    codes = iter(["0"] * 5 + ["314159"] + ["0"] * 3)
     app = site.serve("attempts", handler=lambda request: site.page["confirm"](request, next(codes)))
-    assert passed(app, times=11, **via_proxy("203.0.113.1", user=42)) == 10
+    assert [passed(app, **via_proxy("203.0.113.1", user)) for user in (43, 42, 43)] == [3, 6, 0]
+    assert site.page["codes"].usage(43)[0].used == 3
 
 
 def test_a_reset_from_elsewhere(site: Site) -> None:
-    app = site.serve("exports")
+    app = site.serve("attempts")
     for _ in range(2):
-        site.page["restore_exports"](42)
+        site.page["unblock"](42)
         assert passed(app, **via_proxy("203.0.113.1", user=42)) == 3
 
 
 def test_settling(site: Site) -> None:
-    app, limiter = site.serve("tokens", handler=site.page["complete"]), site.page["tokens"].limiter
-    assert (call(app).status, limiter.remaining("192.0.2.1")) == (200, 60_000 - 3)
-    limiter.charge("192.0.2.1", 56_000)
-    assert call(app).status == 429
+    tokens = site.page["tokens"]
+    app = site.serve("tokens", handler=site.page["complete"])
+    assert ";a=9000;" in dict(call(app).headers)["ratelimit"]
+    assert (tokens.limiter.remaining("192.0.2.1"), passed(app)) == (7000, 3)
+    call(site.serve("tokens", handler=lambda request: tokens.settle(request, 3)), peer="192.0.2.2")
+    assert tokens.limiter.remaining("192.0.2.2") == 9997
 
 
-def test_a_concurrency_limit(site: Site) -> None:
-    app, jobs = site.serve("downloads"), site.page["downloads"].limiter
-    # These places stand for requests in flight.
-    with jobs.hold("192.0.2.1"):
-        assert passed(app, times=3) == 3
-        with jobs.hold("192.0.2.1"):
-            assert [call(app, peer=peer).status for peer in ("192.0.2.1", "192.0.2.2")] == [429, 200]
+def test_a_soft_limit(site: Site) -> None:
+    app = site.serve("soft", handler=site.page["news"])
+    assert [call(app).body for _ in range(4)] == [b"fresh"] * 3 + [b"cached"]
+
+
+def test_requests_wait_for_their_turn(page: Page) -> None:
+    clock = ratelimit.ManualClock()
+    page["pace"] = ratelimit.Limiter(page["pace"].policies, clock=clock)
+    request = Request({"type": "http", "client": ("192.0.2.1", 1), "headers": []})
+
+    async def send() -> None:
+        turns = [asyncio.create_task(page["wait_for_turn"](request)) for _ in range(7)]
+        for started in (5, 6, 7):
+            await asyncio.gather(*turns[:started])
+            assert not any(turn.done() for turn in turns[started:])
+            clock.advance(1000)
+
+    asyncio.run(send())
+
+
+def test_a_request_that_would_wait_too_long_is_denied(page: Page) -> None:
+    async def view(request: Request) -> None:
+        await page["wait_for_turn"](request)
+
+    app = FastAPI()
+    app.add_middleware(RateLimitMiddleware)
+    app.get("/")(view)
+    page["pace"].block("192.0.2.1", seconds=11)
+    assert [call(app, peer=peer).status for peer in ("192.0.2.1", "192.0.2.2")] == [429, 200]
+    with django_site("asgi", [path("", view)]) as site:
+        assert call(site).status == 429

@@ -1,0 +1,91 @@
+// Runs the manual's examples that compute from a decision while their store is down, with each `onStoreError`.
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { transformSync } from "esbuild";
+import { blocksOf } from "../support/pages.mjs";
+import { until } from "../support/programs.mjs";
+import { limits, load, serve } from "./recipes.mjs";
+
+/** Returns the block of a guide that has `marker`. */
+function blockOf(guide, marker) {
+  const text = readFileSync(new URL(`../../../docs/guides/${guide}`, import.meta.url), "utf8");
+  const blocks = blocksOf(text).filter((block) => block.includes(marker));
+  assert.equal(blocks.length, 1, marker);
+  return blocks[0];
+}
+
+/** Returns the source of the options for a Redis whose commands all fail. */
+const failing = (mode) => `store: redisThrough(() => Promise.reject(new Error("down"))), onStoreError: "${mode}"`;
+const limiter = (mode, policy = "sliding 2/day") =>
+  `shared("${policy}", { name: "${randomUUID()}", ${failing(mode)} })`;
+const SHARED = 'import { redisThrough, shared } from "ratelimit-rs";\n';
+
+/** Serves a recipe with a failing limiter in place of its policy string or its own limiter. */
+function serveRecipe(context, marker, mode) {
+  const code = blockOf("recipes.md", marker).replace(/"sliding .*?"|new Limiter\(.*?\)/, limiter(mode));
+  return serve(context, SHARED + code);
+}
+
+for (const [mode, status, remaining] of [
+  ["allow", 200, null],
+  ["local", 200, 1],
+  ["deny", 429, undefined],
+]) {
+  test(`a handler shows only a true count in an outage, under ${mode}`, async (context) => {
+    const response = await (await serveRecipe(context, '"/quota"', mode)).ask("/quota");
+    assert.deepEqual([response.status, JSON.parse(response.body).remaining], [status, remaining]);
+  });
+
+  test(`Fastify's hook sends only a true count in an outage, under ${mode}`, async (context) => {
+    const program = [
+      'import Fastify from "fastify";',
+      'import { rateLimit } from "ratelimit-rs/fastify";',
+      "const app = Fastify();",
+      `await app.register(rateLimit, { limit: ${limiter(mode)} });`,
+      blockOf("migrating-javascript.md", '"ratelimit-remaining"'),
+      'app.get("/", async () => "");',
+    ];
+    const response = await (await serve(context, SHARED + program.join("\n"))).ask("/");
+    assert.deepEqual([response.status, response.headers["ratelimit-remaining"]], [status, remaining?.toString()]);
+  });
+
+  test(`the usage endpoint shows no numbers in an outage, under ${mode}`, async (context) => {
+    const policy = "60/minute;1000/month";
+    const program = `${SHARED}const quota = ${limiter(mode, policy)};\n${blockOf("plans.md", 'app.get("/usage"')}`;
+    assert.equal((await (await serve(context, program)).ask(`/usage?id=ada&limits=${policy}`)).status, 503);
+  });
+}
+
+for (const [mode, allowed, waitS] of [
+  ["local", 2, 86_400],
+  ["deny", 0, 1],
+]) {
+  test(`responses and logs name the true wait in an outage, under ${mode}`, async (context) => {
+    const assertIsWait = (seconds) => assert.ok(Math.abs(seconds / waitS - 1) < 0.01, `${seconds} s`);
+    const custom = await serveRecipe(context, "function onDenied(", mode);
+    await limits(custom, "/api", allowed);
+    assertIsWait(JSON.parse((await custom.ask("/api")).body).wait);
+
+    const { mock } = context.mock.method(console, "warn", () => {});
+    await limits(await serveRecipe(context, "function logDenial(", mode), "/", allowed);
+    await until(() => mock.callCount(), Boolean);
+    assertIsWait(Number(mock.calls[0].arguments[0].split(" ").at(-2)));
+  });
+}
+
+for (const mode of ["allow", "local"]) {
+  test(`delayed requests are paced in an outage, under ${mode}`, async (context) => {
+    await limits(await serveRecipe(context, "const pace =", mode), "/", 2);
+  });
+}
+
+test("a paced call settles in the fallback in an outage", async () => {
+  const block = blockOf("pacing.md", "async function complete(").replace("500000/day", "9000 + 1/day");
+  const { code } = transformSync(`${SHARED}const redis = { ${failing("local")} };\n${block}`, { loader: "ts" });
+  const { complete, budgets } = await load(code, "complete, budgets");
+  const create = async () => ({ usage: { total_tokens: 500 }, choices: [] });
+  await complete({ chat: { completions: { create } } }, "ada", "model", "hi");
+  assert.equal(await budgets.remaining("ada"), 8500);
+});

@@ -1,0 +1,80 @@
+"""Serves the limits of a page in FastAPI, Flask or Django."""
+
+from collections.abc import Callable
+from contextlib import ExitStack
+from types import SimpleNamespace
+from typing import Any
+
+import flask
+from django.http import HttpResponse
+from django.urls import path
+from fastapi import Depends, FastAPI, Request
+from fastapi.responses import PlainTextResponse
+from interfaces import django_site
+from test_recipes import Page
+
+from ratelimit.web import RateLimit, RateLimitMiddleware
+
+Handler = Callable[[Any], object]
+USER_IDS = {"fastapi": "request.state.user_id", "flask": "g.user_id", "django": "request.user.pk"}
+
+
+def user_of(request: Any) -> int | None:
+    return int(request.headers.get("x-user", 0)) or None
+
+
+def authenticate_in_django(get_response: Callable[[Any], Any]) -> Callable[[Any], Any]:
+    def middleware(request: Any) -> Any:
+        request.user = SimpleNamespace(pk=user_of(request))
+        return get_response(request)
+
+    return middleware
+
+
+class Site:
+    """Serves a route behind authentication and limits, in one framework."""
+
+    def __init__(self, framework: str, page: Page, stack: ExitStack) -> None:
+        self.framework, self.page, self._stack = framework, page, stack
+        if "user_id" in page:
+            # The reader replaces the body of this function with the entry in the page's table.
+            page["g"] = flask.g
+            page["user_id"].__code__ = page.inline(USER_IDS[framework], "lambda request: {}").__code__
+
+    def serve(self, *names: str, handler: Handler = lambda _: "") -> Any:
+        """Returns an application whose route `/` has the page's limits of these names, outermost first."""
+        return getattr(self, f"_{self.framework}")([self.page[name] for name in names], handler)
+
+    def _fastapi(self, limits: list[RateLimit], handler: Handler) -> Any:
+        async def authenticate(request: Request) -> None:
+            request.state.user_id = user_of(request)
+
+        app = FastAPI()
+        app.add_middleware(RateLimitMiddleware)
+
+        @app.get("/", dependencies=[Depends(authenticate), *(limit.fastapi() for limit in limits)])
+        async def view(request: Request) -> PlainTextResponse:
+            return PlainTextResponse(str(handler(request)))
+
+        return app
+
+    def _flask(self, limits: list[RateLimit], handler: Handler) -> Any:
+        app = flask.Flask("shop")
+        app.before_request(lambda: setattr(flask.g, "user_id", user_of(flask.request)))
+        view: Any = lambda: str(handler(flask.request))  # noqa: E731
+        for limit in reversed(limits):
+            view = limit.flask(view)
+        app.get("/")(view)
+        return app
+
+    def _django(self, limits: list[RateLimit], handler: Handler) -> Any:
+        view: Any = lambda request: HttpResponse(str(handler(request)))  # noqa: E731
+        for limit in reversed(limits):
+            view = limit.django(view)
+        middleware = [f"{__name__}.authenticate_in_django", "ratelimit.web.django.RateLimitMiddleware"]
+        return self._stack.enter_context(django_site("wsgi", [path("", view)], MIDDLEWARE=middleware))
+
+
+def via_proxy(forwarded_for: str, user: int = 0) -> Any:
+    """Returns the arguments of a request that arrives through a proxy."""
+    return {"peer": "10.0.0.1", "lines": [("x-forwarded-for", forwarded_for.encode()), ("x-user", b"%d" % user)]}

@@ -1,0 +1,187 @@
+"""The examples of docs/languages/python-web.md do what the page says."""
+
+import importlib
+import sys
+import uuid
+from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+import flask
+import pytest
+from conftest import Redis
+from django.http import HttpResponse
+from django.urls import path
+from fastapi import Depends, FastAPI, HTTPException, Request
+from fastapi.responses import PlainTextResponse
+from fastapi.testclient import TestClient
+from interfaces import call, django_site, passed
+from recipe_site import USER_IDS, Site
+from rest_framework.generics import ListAPIView
+from rest_framework.views import APIView
+from test_recipes import FENCE, WEB, Page
+
+import ratelimit
+from ratelimit.testing import route_limits, use_clock
+from ratelimit.web import RateLimit
+
+
+@pytest.fixture
+def page(redis: Redis) -> Iterator[Page]:
+    with use_clock(ratelimit.ManualClock()):
+        yield Page(WEB, redis.url)
+
+
+@pytest.fixture(params=USER_IDS)
+def site(request: pytest.FixtureRequest, page: Page) -> Iterator[Site]:
+    with ExitStack() as stack:
+        yield Site(request.param, page, stack)
+
+
+def test_static_files(page: Page, tmp_path: Path) -> None:
+    (tmp_path / "site.css").write_text("")
+    skips = [page.inline(f"skip=lambda request: request.{name}", "dict({})") for name in ("path", "scope")]
+    for options, count in [({}, 2), ({"per_route": True}, 8), (skips[0], 8)]:
+        app = flask.Flask("shop", static_folder=tmp_path, static_url_path="/static")
+        RateLimit("sliding 2/hour", **options).init_app(app)
+        statuses = [app.test_client().get("/static/site.css", buffered=True).status_code for _ in range(8)]
+        assert statuses.count(200) == count
+    limited = RateLimit("sliding 2/hour", **skips[1]).asgi(PlainTextResponse())
+    assert [passed(limited, url) for url in ("/static/site.css", "/")] == [8, 2]
+
+
+def test_websocket_messages(page: Page) -> None:
+    replies = []
+    for _ in range(3):
+        with TestClient(page["app"]).websocket_connect("/chat") as socket:
+            socket.send_text("hello")
+            replies.append(socket.receive_text())
+    assert replies == ["hello", "hello", "slow down"]
+
+
+def test_requests_that_end_before_their_limit(page: Page) -> None:
+    def check_token(request: Request) -> None:
+        if "x-token" not in request.headers:
+            raise HTTPException(401)
+
+    api, token = page["api"], [("x-token", b"valid")]
+    api.get("/private", dependencies=[Depends(check_token), page["generous"].fastapi()])(lambda: "")
+    assert passed(api, "/private", times=12, lines=token) == 12
+    assert [call(api, "/private").status for _ in range(11)] == [401] * 10 + [429]
+    assert call(api, "/private", lines=token).status == 429
+
+
+VIEWS = {
+    "fastapi": """
+from fastapi import APIRouter
+router = APIRouter()
+@router.post("/signup", dependencies=[signup.fastapi()])
+def view(): return ""
+""",
+    "flask": """
+from flask import Blueprint
+router = Blueprint(__name__.replace(".", "_"), __name__)
+@router.post("/signup")
+@signup.flask
+def view(): return ""
+""",
+    "django": """
+from django.http import HttpResponse
+@signup.django
+def view(request): return HttpResponse()
+""",
+}
+
+
+def test_limits_in_several_files(site: Site, redis: Redis, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    [shared_file] = [block for block in FENCE.findall(site.page.text) if block.startswith("# shop/limits.py")]
+    shared_file = shared_file.partition("# At startup")[0]
+    if site.framework == "django":
+        group = next(line for line in shared_file.splitlines() if line.startswith("limits = "))
+        shared_file = shared_file.replace(group, "from ratelimit.web.django import limits")
+    (tmp_path / "shop").mkdir()
+    (tmp_path / "shop/limits.py").write_text(shared_file)
+    for name in ("a", "b"):
+        (tmp_path / f"shop/{name}.py").write_text(site.page.inline("from shop", "{!r}") + VIEWS[site.framework])
+    monkeypatch.syspath_prepend(tmp_path)
+    modules = {name: importlib.import_module(f"shop.{name}") for name in ("a", "b")}
+    for name in ("shop", "shop.limits", "shop.a", "shop.b"):
+        del sys.modules[name]
+
+    limits, prefix = modules["a"].limits, uuid.uuid4().hex
+    with ExitStack() as stack:
+        app: Any
+        if site.framework == "fastapi":
+            app = FastAPI()
+            for name, module in modules.items():
+                app.include_router(module.router, prefix=f"/{name}")
+            limits.configure(store=redis.url, prefix=prefix)
+        elif site.framework == "flask":
+            app = flask.Flask("shop")
+            app.config.update(RATELIMIT_STORAGE_URI=redis.url, RATELIMIT_KEY_PREFIX=prefix)
+            limits.init_app(app)
+            for name, module in modules.items():
+                app.register_blueprint(module.router, url_prefix=f"/{name}")
+        else:
+            urls = [path(f"{name}/signup", module.view) for name, module in modules.items()]
+            settings = {"store": redis.url, "prefix": prefix}
+            app = stack.enter_context(django_site("wsgi", urls, RATELIMIT_DEFAULTS=settings))
+        assert [passed(app, f"/{name}/signup", "POST", times=3) for name in modules] == [3, 2]
+    assert ratelimit.shared("sliding 5/hour", name=f"{prefix}.signup", store=redis.url).remaining("192.0.2.1") == 0
+
+
+def test_one_configuration(page: Page, redis: Redis) -> None:
+    mails = ratelimit.shared("sliding 3/hour", name="staging.mail", store=redis.url)
+    mails.reset(42)
+    assert [page["may_send_mail"](42) for _ in range(4)] == [True, True, True, False]
+    assert mails.remaining(42) == 0
+    page["limits"].enabled = False
+    assert page["may_send_mail"](42)
+
+
+def test_an_exception_handler_of_fastapi(page: Page) -> None:
+    page.inline("@app.exception_handler")(lambda _, error: PlainTextResponse(str(error.retry_after), 429))
+    assert passed(page["app"], "/reports", "POST") == 5
+    assert float(call(page["app"], "/reports", "POST").body) == 60
+
+
+def test_a_concurrency_limit(site: Site) -> None:
+    site.page["downloads"] = site.page.inline("RateLimit(ratelimit.Concurrency", ratelimit=ratelimit)
+    app, jobs = site.serve("downloads"), site.page["downloads"].limiter
+    # These places stand for requests in flight.
+    with jobs.hold("192.0.2.1"):
+        assert passed(app, times=3) == 3
+        with jobs.hold("192.0.2.1"):
+            assert [call(app, peer=peer).status for peer in ("192.0.2.1", "192.0.2.2")] == [429, 200]
+
+
+def test_a_view_of_a_flask_extension(page: Page) -> None:
+    assert [passed(page["web"], "/login", method) for method in ("POST", "GET")] == [5, 8]
+    assert page["logins"] in route_limits(page["web"])["POST /login"]
+
+
+def test_the_limits_that_the_listing_misses_still_apply() -> None:
+    selected, delegated = RateLimit("sliding 2/hour"), RateLimit("sliding 2/hour")
+    inside = ratelimit.Limiter("sliding 2/hour")
+
+    class Selects(APIView):
+        def get_throttles(self) -> Any:
+            return [selected.drf()]
+
+        def get(self, request: Any) -> Any:
+            return HttpResponse()
+
+    class Delegates(ListAPIView):
+        @delegated.django
+        def list(self, request: Any) -> Any:
+            return HttpResponse()
+
+    def checks(request: Any) -> Any:
+        with inside.guard("ada"):
+            return HttpResponse()
+
+    views = {"selects": Selects.as_view(), "delegates": Delegates.as_view(), "checks": checks}
+    with django_site("wsgi", [path(name, view) for name, view in views.items()]) as app:
+        for name in views:
+            assert (route_limits()[f"GET /{name}"], passed(app, f"/{name}")) == ([], 2)
