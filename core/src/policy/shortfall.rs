@@ -14,7 +14,7 @@ const TOLERANCE: u64 = 100;
 const DEBT_SHARE: u64 = 10;
 /// The ends of the warnings, by which the default log recognizes them.
 const RATE_END: &str = " would reach its rate";
-const DEBT_END: &str = " permits of debt, which affects only charge and settle; use a rounder budget or a larger unit";
+const DEBT_END: &str = " permits of debt, which affects only charge and settle; run `ratelimit explain` for a remedy";
 
 /// Passes the warning of each bucket that has one to `warn`. Whoever creates a limiter calls it once.
 pub fn warn_of_small_buckets(policies: &[Policy], warn: &dyn Fn(&str)) {

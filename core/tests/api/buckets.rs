@@ -26,7 +26,7 @@ fn every_bucket_has_the_fraction_the_storage_key_and_the_warning_of_the_model() 
                 let debt_warning = debt_warning.map(|permits| {
                     format!(
                         "the limit \"{canonical}\" can record only {permits} permits of debt, which affects only \
-                         charge and settle; use a rounder budget or a larger unit"
+                         charge and settle; run `ratelimit explain` for a remedy"
                     )
                 });
                 assert_eq!(small_bucket_warning(&policy), warning.or(debt_warning), "{name}: {why}");

@@ -1,11 +1,13 @@
 //! Explains a limit: how many requests it allows, and how much memory it needs.
 
 mod bound;
+mod debt;
 mod words;
 
 use crate::args::ExplainArgs;
 use crate::failure::Failure;
 use bound::PolicyParams;
+use debt::Debt;
 use ratelimit_core::driver::small_bucket_warning;
 use ratelimit_core::{Config, Limiter};
 use serde::Serialize;
@@ -48,6 +50,8 @@ struct PolicyExplanation {
     used_up_after_ms: Option<u64>,
     /// Why a bucket cannot reach its sustained rate, or record much debt, and what to write instead.
     warning: Option<String>,
+    /// Set for a bucket that cannot record its whole capacity as debt.
+    debt: Option<Debt>,
 }
 
 impl Explanation {
@@ -71,6 +75,7 @@ impl Explanation {
             idle_beside: idle_beside(&numbers, index),
             used_up_after_ms: used_up_after_ms(&numbers, index),
             warning: small_bucket_warning(policy),
+            debt: Debt::of(numbers[index]),
         });
         Ok(Explanation {
             limit: args.limit.to_string(),

@@ -85,6 +85,11 @@ impl PolicyExplanation {
         if let Some(warning) = &self.warning {
             line(f, "warning", warning)?;
         }
+        if let Some(debt) = &self.debt {
+            line(f, "room for debt", &format!("{}; a charge beyond that is forgotten", counted(debt.room, "permit")))?;
+            line(f, "remedy", &format!("\"{}\" has room for its whole capacity", debt.nearby_policy))?;
+            line(f, "", &format!("It has {}. Its counters start at zero.", debt.difference))?;
+        }
         line(f, "worst case", &self.worst_case(&length))?;
         line(f, "empty to full", &self.empty_to_full())?;
         if let Some(other) = self.idle_beside.and_then(|other| whole.policies.get(other)) {

@@ -63,6 +63,20 @@ fn a_bucket_with_little_room_for_debt_gets_a_warning() {
 }
 
 #[test]
+fn a_bucket_that_cannot_owe_its_capacity_gets_a_nearby_policy_that_can() {
+    for (limit, nearby, difference) in [
+        ("bucket 50000000/day", "bucket 50000000 + 125/216ms", "the same capacity and rate"),
+        ("bucket 5806451/30d", "bucket 5806451 + 225/100441ms", "a rate within 0.001 %"),
+        ("bucket 50000000 + 1/day", "bucket 26062497 + 1/day", "a lower capacity"),
+    ] {
+        let text = ratelimit(&["explain", limit]).ok();
+        assert!(text.contains(&format!("remedy          \"{nearby}\"")) && text.contains(difference), "{text}");
+        assert_eq!(explain(limit)["policies"][0]["debt"]["nearby_policy"], nearby);
+        assert_eq!(explain(nearby)["policies"][0]["debt"], Value::Null);
+    }
+}
+
+#[test]
 fn a_stack_is_explained_as_a_whole() {
     let text = ratelimit(&["explain", "5/s; 1000/day"]).ok();
     assert!(text.contains("A denied request takes no permits."), "{text}");
