@@ -11,6 +11,17 @@ use clap_complete::Shell;
 use ratelimit_core::DEFAULT_MAX_IDENTITIES;
 use std::path::PathBuf;
 
+const REPLAY_WARNINGS: &str = "\
+The report warns that the key may be a proxy if:
+  - over 1% of the requests have a public forwarded address that was not used, or --key ip took the first of several;
+  - over 50% have a public address to the left of the key, as when the N of forwarded:N is too low. A smaller share
+    gets no warning, because a few clients can forge such addresses;
+  - with --key forwarded:N, over 10% have no header, or fewer than N addresses in it;
+  - with --key ip, at least 90% come from up to four private addresses.
+
+It warns that timestamps in whole seconds are too coarse if a window, or the time in which an empty bucket fills, is
+shorter than 5 seconds. Fixed windows of whole seconds, such as 5/s, are not affected.";
+
 /// Test rate limits on access logs, explain them, check a store, and manage the keys of a service
 #[derive(Debug, Parser)]
 #[command(name = "ratelimit", version, arg_required_else_help = true)]
@@ -45,6 +56,7 @@ pub(crate) enum Command {
 /// in the order of their times. The report rounds percentages and times down. A wait in it is the time until the same
 /// request would be allowed if no other arrived.
 #[derive(Args, Debug)]
+#[command(after_long_help = REPLAY_WARNINGS)]
 pub(crate) struct ReplayArgs {
     /// Access logs, in any order; - is standard input
     #[arg(value_name = "LOG", required = true)]
@@ -59,7 +71,7 @@ pub(crate) struct ReplayArgs {
     /// What to limit by: ip, forwarded, path, user, field:NAME, or several, such as ip,path
     ///
     /// ip is the logged address. If that is private, it is the first address of X-Forwarded-For. forwarded is the last
-    /// address of that header, and forwarded:N the Nth from the right, as with trusted_proxies=N in the middleware.
+    /// address of that header, and forwarded:N the Nth from the right.
     ///
     /// ip:NAME and path:NAME take the address or the path from the field with this name. A path has no scheme, host,
     /// query or fragment, and its escapes are not decoded. Of a list of addresses, ip:NAME uses the first. Requests
@@ -155,6 +167,9 @@ pub(crate) struct ExplainArgs {
     /// most_in_any_span is the most permits that a key can take in any interval of span_ms milliseconds. For a calendar
     /// window, period names the unit, and span_ms is its longest length. For a stepped sliding window, step names the
     /// step, and a key that is always at its limit gets its sustained permits once per window plus one step.
+    ///
+    /// debt is null unless a bucket cannot record its whole capacity as debt. Then debt.room is the number of permits
+    /// that it can record, and debt.nearby_policy is a similar policy with enough room.
     #[arg(long)]
     pub(crate) json: bool,
 }

@@ -19,12 +19,20 @@ pub(crate) use {examine::examine, postgres::migration};
 
 use clap::Args;
 
+const THRESHOLDS: &str = "\
+Thresholds:
+  round_trip  warns above 20 ms, and fails at 1 second
+  clock       warns if it is over a minute off, and never fails
+  free_space  warns below 10% of maxmemory, or 13 MB for files, and fails when the store is full
+  capacity    warns at 90% of a file's key cap, and fails at the cap";
+
 /// Check whether a Redis deployment, a PostgreSQL database or a directory is fit to be a store
 ///
 /// Checks the connection and TLS, permissions, a test write, the round-trip time, the eviction policy, persistence, free
 /// space, the store's clock, files near their cap and stuck locks. Run it where the service runs, as its user. The exit
 /// status is 1 if a check fails.
 #[derive(Args, Debug)]
+#[command(after_long_help = THRESHOLDS)]
 pub(crate) struct DoctorArgs {
     /// The store, such as `redis://cache:6379`
     #[cfg_attr(all(target_os = "linux", target_endian = "little"), doc = "or `file:///run/app/limits`")]

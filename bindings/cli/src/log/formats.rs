@@ -57,7 +57,7 @@ pub(crate) const KNOWN: [Known; 13] = [
         format: Format::JsonLines,
         names: &["json", "json_lines", "caddy", "traefik", "cloudflare"],
         title: "JSON lines",
-        writers: "Caddy, Traefik, Cloudflare Logpush, nginx with JSON, applications",
+        writers: "Caddy, Traefik, Cloudflare Logpush, CloudFront, nginx with JSON, applications",
         template: None,
     },
     Known {

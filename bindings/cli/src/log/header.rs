@@ -1,5 +1,6 @@
 //! Prefixes that syslog, Docker and Kubernetes add to a log line.
 
+use super::members::trim_array;
 use super::{json, time};
 use memchr::memchr;
 use std::borrow::Cow;
@@ -75,7 +76,7 @@ impl Header {
             Header::JsonMember => {
                 return json::message(line).map(|(line, after)| Stripped { line: Cow::Owned(line), after });
             }
-            Header::Words if json::trim_array(line).starts_with(b"{") => None,
+            Header::Words if trim_array(line).starts_with(b"{") => None,
             Header::Words => memchr::memmem::find(line, b" {\"").map(|at| &line[at + 1..]),
         };
         rest.map(|rest| Stripped { line: Cow::Borrowed(rest.trim_ascii_start()), after: 0 })

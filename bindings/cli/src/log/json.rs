@@ -1,17 +1,17 @@
 //! JSON lines: one object a line. The names of many servers, proxies and clouds are known.
 
 use super::forwarded::{Candidate, Origin, Proxies};
-use super::names::{self, IPS, STARTS, TIMES};
+use super::members::{Members, Names, member, members, resolve, scalar, text_of, trim_array, values};
+use super::names::{self, CLOUDFRONT_MS, IPS, STARTS, TIMES};
 use super::request::Part;
 use super::start::{self, JSON_DURATIONS, Start, Unit};
 use super::{Fault, Record, is_value, time};
 use crate::field::Field;
-use foldhash::fast::RandomState;
-use indexmap::{IndexMap, IndexSet};
-use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
+use indexmap::IndexMap;
+use ratelimit_core::http::Address;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
-use std::fmt;
+use std::iter;
 
 /// Members that hold a whole line of another log.
 const MESSAGES: [&str; 6] = ["log", "message", "MESSAGE", "msg", "line", "textPayload"];
@@ -19,33 +19,22 @@ const MESSAGES: [&str; 6] = ["log", "message", "MESSAGE", "msg", "line", "textPa
 /// Objects that hold a request's headers: those of Caddy, pino-http, Cloudflare and applications.
 const HEADER_OBJECTS: [&str; 5] = ["request.headers", "req.headers", "RequestHeaders", "request_headers", "headers"];
 
-/// A name of a member. With dots it can also lead through objects.
-#[derive(Debug)]
-struct Name {
-    whole: usize,
-    /// The member before the first dot, and the rest after it.
-    nested: Option<(usize, String)>,
-    part: Part,
-}
-
-/// The names of the members that are needed.
-type Members = IndexSet<String, RandomState>;
-/// The values of these members, and the number of bytes after the object.
-type Found<'a> = (Vec<Option<&'a RawValue>>, usize);
-/// The names under which one field is looked for, the best first.
-type Names = Vec<Name>;
-
 /// Reads lines that are one JSON object each.
 #[derive(Debug)]
 pub(super) struct JsonReader {
     /// The members of the outer object that are needed.
     members: Members,
     time: Names,
+    /// CloudFront's `date` and `time`, which hold the timestamp together.
+    date_and_time: [Names; 2],
+    cloudfront_ms: Names,
     starts: Names,
     /// For each of [`JSON_DURATIONS`]: its member, and those that identify the writer.
     durations: Vec<(Names, Names)>,
     /// Caddy's `logger` and `duration`.
     caddy: [Names; 2],
+    /// Traefik's `ClientHost` and `ClientAddr`.
+    traefik: [Names; 2],
     /// The forwarding headers as members of the outer object.
     forwarded: Names,
     header_objects: Names,
@@ -68,6 +57,10 @@ impl JsonReader {
                 [whole(&["logger"]), whole(&["duration"])],
             ),
         };
+        let date_and_time =
+            if time_field.is_none() { [whole(&["date"]), whole(&["time"])] } else { Default::default() };
+        let cloudfront_ms = whole(&[CLOUDFRONT_MS]);
+        let traefik = [whole(&["ClientHost"]), whole(&["ClientAddr"])];
         let header_names: Members = names::forwarding_headers().into_iter().collect();
         let mut forwarded = whole(&header_names.iter().map(String::as_str).collect::<Vec<_>>());
         // Log collectors flatten pino-http's objects.
@@ -80,14 +73,28 @@ impl JsonReader {
                 _ => (resolve(&mut members, names::places(field)), Proxies::of(field)),
             })
             .collect();
-        JsonReader { members, time, starts, durations, caddy, forwarded, header_objects, header_names, fields }
+        JsonReader {
+            members,
+            time,
+            date_and_time,
+            cloudfront_ms,
+            starts,
+            durations,
+            caddy,
+            traefik,
+            forwarded,
+            header_objects,
+            header_names,
+            fields,
+        }
     }
 
     /// Reads the first object of a line, and returns the number of bytes after it. An array of objects can be on one
     /// line, or have an object on each.
     pub(super) fn read(&self, line: &[u8], record: &mut Record) -> Result<usize, Fault> {
         let (found, rest) = members(trim_array(line), &self.members).map_err(Fault::Json)?;
-        let (written_ms, written) = time::first(values(&self.time, &found).map(bytes))?;
+        let joined = iter::once_with(|| self.joined_time(&found)).flatten();
+        let (written_ms, written) = time::first(values(&self.time, &found).chain(joined).map(bytes))?;
         record.start(written_ms);
         record.started = self.started(&found, written_ms, &written);
         for (names, proxies) in &self.fields {
@@ -100,6 +107,11 @@ impl JsonReader {
         Ok(rest)
     }
 
+    fn joined_time(&self, found: &[Option<&RawValue>]) -> Option<Cow<'_, str>> {
+        let [date, time] = &self.date_and_time;
+        Some(format!("{} {}", values(date, found).next()?, values(time, found).next()?).into())
+    }
+
     /// Returns the start of the request, if the line has it or a duration.
     fn started(&self, found: &[Option<&RawValue>], written_ms: u64, written: &[u8]) -> Option<(u64, Start)> {
         for (name, member) in STARTS.iter().zip(self.starts.chunks(1)) {
@@ -108,9 +120,11 @@ impl JsonReader {
                 return Some((start_ms, Start::Field(name)));
             }
         }
+        let precise = time::first(values(&self.cloudfront_ms, found).map(bytes));
+        let (end_ms, end) = precise.unwrap_or((written_ms, Cow::Borrowed(written)));
         let before = |name, member: &Names, unit| {
             let duration = values(member, found).next()?;
-            Some((start::before(written_ms, written, duration.as_bytes(), unit)?, Start::Before(name)))
+            Some((start::before(end_ms, &end, duration.as_bytes(), unit)?, Start::Before(name)))
         };
         let [logger, duration] = &self.caddy;
         if values(logger, found).any(|logger| logger.starts_with("http.log.access")) {
@@ -121,9 +135,20 @@ impl JsonReader {
         })
     }
 
+    /// Traefik logs the `X-Forwarded-For` of a trusted peer as `ClientHost`. Without one, that is the peer's address.
+    fn traefik_header<'a>(&'a self, found: &'a [Option<&'a RawValue>]) -> Option<Candidate<'a>> {
+        let [host, peer] = &self.traefik;
+        let text = bytes(values(host, found).next()?);
+        let peer = Address::parse(values(peer, found).next()?.as_bytes())?;
+        if Address::parse(&text) == Some(peer) {
+            return None;
+        }
+        Some(Candidate { origin: Origin::Header { object: None, name: "ClientHost" }, text })
+    }
+
     /// Returns the forwarding headers of a line, the best first.
     fn forwarding_headers<'a>(&'a self, found: &'a [Option<&'a RawValue>]) -> Vec<Candidate<'a>> {
-        let mut headers = Vec::new();
+        let mut headers = Vec::from_iter(self.traefik_header(found));
         let mut add = |object, name: &'a str, value: Option<&'a RawValue>| {
             if let Some(text) = value.and_then(text_of).filter(|text| is_value(text.as_bytes())) {
                 headers.push(Candidate { origin: Origin::Header { object, name }, text: bytes(text) });
@@ -162,12 +187,6 @@ pub(super) fn has_client(line: &[u8]) -> bool {
     members(line, &needed).is_ok_and(|(found, _)| values(&names, &found).next().is_some())
 }
 
-/// Removes what separates the objects of an array.
-pub(super) fn trim_array(text: &[u8]) -> &[u8] {
-    let start = text.iter().position(|byte| !b"[], \t".contains(byte)).unwrap_or(text.len());
-    &text[start..]
-}
-
 /// Returns the line of another log that is in a member of an object, and the number of bytes after the object.
 pub(super) fn message(line: &[u8]) -> Option<(Vec<u8>, usize)> {
     if !line.starts_with(b"{") {
@@ -192,129 +211,6 @@ pub(crate) fn time_name(line: &[u8]) -> Option<String> {
 
 fn all(line: &[u8]) -> IndexMap<String, Box<RawValue>> {
     serde_json::from_slice(line).unwrap_or_default()
-}
-
-/// Notes the members that these names need.
-fn resolve<'a>(members: &mut Members, names: impl IntoIterator<Item = (&'a str, Part)>) -> Names {
-    let mut member = |name: &str| members.insert_full(name.to_owned()).0;
-    let resolved = names.into_iter().map(|(name, part)| Name {
-        whole: member(name),
-        nested: name.split_once('.').map(|(head, rest)| (member(head), rest.to_owned())),
-        part,
-    });
-    resolved.collect()
-}
-
-/// Returns the values of the members that have one, in the order of the names.
-fn values<'a>(names: &'a [Name], found: &'a [Option<&'a RawValue>]) -> impl Iterator<Item = Cow<'a, str>> {
-    // A line has few of the many names, so they are ruled out first.
-    let is_present = |name: &&Name| {
-        found[name.whole].is_some() || name.nested.as_ref().is_some_and(|(head, _)| found[*head].is_some())
-    };
-    names.iter().filter(is_present).filter_map(|name| {
-        let whole = found[name.whole].and_then(text_of);
-        let value = whole
-            .filter(|value| is_value(value.as_bytes()))
-            .or_else(|| name.nested.as_ref().and_then(|(head, rest)| found[*head].and_then(|raw| inside(raw, rest))))?;
-        let part = name.part.of(value.as_bytes()).filter(|part| is_value(part))?;
-        if part.len() == value.len() { Some(value) } else { Some(String::from_utf8_lossy(part).into_owned().into()) }
-    })
-}
-
-/// Returns a member of an object.
-fn member<'a>(object: &'a RawValue, name: &str) -> Option<&'a RawValue> {
-    let json = object.get();
-    if !json.starts_with('{') {
-        return None;
-    }
-    let (found, _) = members(json.as_bytes(), &Members::from_iter([name.to_owned()])).ok()?;
-    found[0]
-}
-
-/// Looks for a name in an inner object.
-fn inside<'a>(raw: &'a RawValue, name: &str) -> Option<Cow<'a, str>> {
-    let nested = name.split_once('.');
-    let names = std::iter::once(name).chain(nested.map(|(head, _)| head)).map(str::to_owned).collect();
-    let (found, _) = members(raw.get().as_bytes(), &names).ok()?;
-    let whole = found[0].and_then(text_of).filter(|value| is_value(value.as_bytes()));
-    whole.or_else(|| nested.and_then(|(_, rest)| found[1].and_then(|raw| inside(raw, rest))))
-}
-
-/// Returns the text of a value. An array of strings, as Caddy logs the lines of a header, becomes a list with commas.
-fn text_of(raw: &RawValue) -> Option<Cow<'_, str>> {
-    if !raw.get().starts_with('[') {
-        return scalar(raw);
-    }
-    serde_json::from_str::<Vec<String>>(raw.get()).ok().map(|lines| lines.join(", ").into())
-}
-
-/// Returns the text of a value, or `None` for null, an object and an array.
-fn scalar(raw: &RawValue) -> Option<Cow<'_, str>> {
-    let json = raw.get();
-    match json.as_bytes().first()? {
-        b'"' if json.contains('\\') => serde_json::from_str(json).ok().map(Cow::Owned),
-        b'"' => json.get(1..json.len() - 1).map(Cow::Borrowed),
-        b'{' | b'[' | b'n' => None,
-        _ => Some(Cow::Borrowed(json)),
-    }
-}
-
-/// Reads the first object of a text. Returns the last member of each name, and the number of bytes after the object.
-fn members<'a>(json: &'a [u8], names: &Members) -> Result<Found<'a>, serde_json::Error> {
-    let mut reader = serde_json::Deserializer::from_slice(json);
-    let found = reader.deserialize_map(Object(names))?;
-    let Err(error) = reader.end() else { return Ok((found, 0)) };
-    // Something follows. The library returns the length of an object only if it reads the object again.
-    let mut objects = serde_json::Deserializer::from_slice(json).into_iter::<IgnoredAny>();
-    objects.next();
-    let rest = trim_array(&json[objects.byte_offset()..]);
-    if rest.first().is_none_or(|byte| *byte == b'{') { Ok((found, rest.len())) } else { Err(error) }
-}
-
-struct Object<'n>(&'n Members);
-
-impl<'de> Visitor<'de> for Object<'_> {
-    type Value = Vec<Option<&'de RawValue>>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut found = vec![None; self.0.len()];
-        while let Some(member) = map.next_key_seed(Member(self.0))? {
-            match member {
-                Some(index) => found[index] = Some(map.next_value()?),
-                None => {
-                    map.next_value::<IgnoredAny>()?;
-                }
-            }
-        }
-        Ok(found)
-    }
-}
-
-/// Finds the name of a member in the list, without storing the name.
-struct Member<'n>(&'n Members);
-
-impl<'de> DeserializeSeed<'de> for Member<'_> {
-    type Value = Option<usize>;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        deserializer.deserialize_str(self)
-    }
-}
-
-impl Visitor<'_> for Member<'_> {
-    type Value = Option<usize>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a name")
-    }
-
-    fn visit_str<E: serde::de::Error>(self, name: &str) -> Result<Self::Value, E> {
-        Ok(self.0.get_index_of(name))
-    }
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ mod formats;
 mod forwarded;
 mod header;
 mod json;
+mod members;
 mod names;
 mod reader;
 mod request;

@@ -21,7 +21,11 @@ pub(super) const TIMES: &[&str] = &[
     "requestTime",
     "start_time",
     "eventTime",
+    CLOUDFRONT_MS,
 ];
+
+/// CloudFront's optional timestamp with milliseconds. Its others have whole seconds.
+pub(super) const CLOUDFRONT_MS: &str = "timestamp(ms)";
 
 /// Names of the client's address. The first that has a value is used.
 pub(super) const IPS: &[&str] = &[

@@ -4,6 +4,7 @@ use super::combined::{self, CombinedReader};
 use super::formats::KNOWN;
 use super::header::Stripped;
 use super::json::{self, JsonReader};
+use super::members::trim_array;
 use super::template::TemplateReader;
 use super::w3c::W3cReader;
 use super::{Choice, Fault, Format, Header, Record, Template};
@@ -103,7 +104,7 @@ impl LineReader {
                 self.w3c.directive(line);
                 return Ok(Read::Nothing);
             }
-            if json::trim_array(line).is_empty() {
+            if trim_array(line).is_empty() {
                 return Ok(Read::Nothing);
             }
         }
@@ -173,7 +174,7 @@ impl LineReader {
             return found
                 .map_err(|fault| self.template(only).and_then(|reader| reader.explain(line, &fault)).unwrap_or(fault));
         }
-        if json::trim_array(line).starts_with(b"{") {
+        if trim_array(line).starts_with(b"{") {
             return self.read_as(Format::JsonLines, line, record);
         }
         let mut formats = self.templates.iter().map(|(format, _)| *format).collect::<Vec<_>>();

@@ -1,7 +1,8 @@
 //! CSV and TSV, as spreadsheets and databases export them: a header names the columns of the rows below it.
 
 use super::columns::Columns;
-use super::{Dates, Fault, Read, Record, dates, json};
+use super::members::trim_array;
+use super::{Dates, Fault, Read, Record, dates};
 use crate::field::Field;
 use crate::lines::LONGEST_LINE;
 use crate::text;
@@ -28,7 +29,7 @@ impl Table {
         time_field: Option<&str>,
         dates: Option<Dates>,
     ) -> Option<Result<Table, Fault>> {
-        if json::trim_array(line).starts_with(b"{") {
+        if trim_array(line).starts_with(b"{") {
             return None;
         }
         let mut fault = None;

@@ -8,7 +8,7 @@ use crate::text::{counted, grouped, printable};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// Returns the percentage of the requests up to which a doubt is ignored.
+/// Returns the percentage of the requests up to which a doubt is ignored. `replay --help` states them.
 fn tolerated_percent(doubt: &Doubt) -> u64 {
     match doubt {
         // One busy client can prepend addresses, and trusting another proxy would let it choose its key.
@@ -41,22 +41,22 @@ fn message(args: &ReplayArgs, replayed: &Replayed, doubt: &Doubt, requests: u64,
     let are_visitors = replayed.logs.iter().any(|log| log.doubts.are_suspects_visitors());
     let count = usual_proxies(replayed, doubt);
     let forwarded = key_with(args, &if count == 1 { "forwarded".to_owned() } else { format!("forwarded:{count}") });
-    let advice = format!("as the middleware does with trusted_proxies={count}, pass --key {forwarded}");
     Some(match doubt {
         // What stands in the header's place is a server's address, as in `"$upstream_addr"` or `"$host"`.
         Doubt::Unused if replayed.identities.len() > FEW_ADDRESSES && !are_visitors => return None,
         Doubt::Unused | Doubt::LeftOfKey => format!(
             "{share} have a forwarded address (X-Forwarded-For or a similar header) that is not their key. If they \
-             came through your CDN or load balancer, its visitors share a counter here. To limit each visitor, {advice}"
+             came through your CDN or load balancer, its visitors share a counter here. To limit each visitor, \
+             pass --key {forwarded}"
         ),
         Doubt::FirstOfSeveral => format!(
             "the key of {share} is the first of several public addresses in X-Forwarded-For, which a client can \
              forge. The middleware counts from the right. If the number of your proxies varies, keep this key and \
-             give the middleware their networks. Otherwise, to count {advice}"
+             give the middleware their networks. Otherwise, pass --key {forwarded}"
         ),
         Doubt::TooShort => format!(
             "{share} have fewer forwarded addresses than --key {} counts, so a client could forge its key. If you \
-             run fewer proxies, then to count {advice}",
+             run fewer proxies, pass --key {forwarded}",
             args.key.text()
         ),
         Doubt::NoHeader => {
@@ -86,7 +86,7 @@ fn message(args: &ReplayArgs, replayed: &Replayed, doubt: &Doubt, requests: u64,
         ),
         Doubt::Captured if are_visitors && !is_counted => format!(
             "{share} have an address in a captured header that is not their key. If that header is X-Forwarded-For, \
-             then to limit each visitor, {advice}"
+             then to limit each visitor, pass --key {forwarded}"
         ),
         Doubt::Captured if !are_visitors && is_counted => format!(
             "the key of {share} is from a captured header that has at most {FEW_ADDRESSES} different addresses. If \

@@ -16,7 +16,7 @@ const EXAMINED: usize = 1000;
 const SHOWN: usize = 3;
 /// Requests before this time, the start of 1980, have a wrong time.
 const FIRST_MS: u64 = 315_532_800_000;
-/// An error of a second is more than a fifth of any shorter period.
+/// An error of a second is more than a fifth of any shorter period. `replay --help` states it.
 const SHORT_PERIOD_MS: u64 = 5000;
 
 /// Returns a message for each warning that applies.

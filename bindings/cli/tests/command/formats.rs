@@ -188,6 +188,12 @@ fn an_unknown_json_field_for_the_time_is_asked_for() {
 }
 
 #[test]
+fn help_has_the_thresholds_of_the_warnings() {
+    assert!(ratelimit(&["replay", "--help"]).ok().contains("over 1% of the requests"));
+    assert!(ratelimit(&["doctor", "--help"]).ok().contains("warns above 20 ms"));
+}
+
+#[test]
 fn help_and_documentation_name_every_format() {
     let help = ratelimit(&["replay", "--help"]).ok();
     let page = fs::read_to_string(root("docs/reference/cli.md")).unwrap();

@@ -10,7 +10,7 @@ const HAPROXY: &str =
     r#"PEER:4711 [17/May/2026:10:05:01.000] in a/b 0/0/1/2/3 200 5 - - ---- 1/1/0/0/0 0/0 {LIST|curl} {} "GET /""#;
 
 /// A line of each format, after its header if it needs one.
-const FORMATS: [&str; 16] = [
+const FORMATS: [&str; 17] = [
     NGINX,
     r#"web-1  | PEER - - [17/May/2026:10:05:01 +0000] "GET / HTTP/1.1" 200 5 "-" "a \"b\"" "LIST" 0.012"#,
     r#"{"ts":1779012301.5,"request":{"remote_ip":"PEER","client_ip":"PEER","headers":{"X-Forwarded-For":["LIST"]}}}"#,
@@ -26,6 +26,7 @@ const FORMATS: [&str; 16] = [
     r#"[2026-05-17T10:05:01.000Z] "GET / HTTP/2" 200 - via - "-" 0 5 12 11 "LIST,PEER" "curl" "id" "host" "-" a"#,
     "#Fields: date time c-ip x-forwarded-for\n2026-05-17\t10:05:01\tPEER\tLIST,%2010.0.0.9",
     "#Fields: date time c-ip cs(X-FORWARDED-FOR)\n2026-05-17 10:05:01 PEER LIST,+10.0.0.9",
+    r#"{"date":"2026-05-17","time":"10:05:01","c-ip":"PEER","x-forwarded-for":"LIST,%2010.0.0.9"}"#,
     "Time,Client IP,X Forwarded For\n2026-05-17 10:05:01,PEER,LIST",
 ];
 
@@ -52,6 +53,8 @@ fn outcome(log: &str, args: &[&str]) -> Value {
 fn advice(log: &str, args: &[&str]) -> String {
     let report = replay(log, args);
     assert_eq!(report["warnings"].as_array().unwrap().len(), 1, "{log}{report}");
+    // A proxy logs the header before it appends to it, so its log does not tell the application's number.
+    assert!(!report["warnings"].to_string().contains("trusted_proxies"), "{report}");
     report["warnings"][0].as_str().unwrap().split_once("pass --key ").unwrap().1.to_owned()
 }
 
@@ -86,7 +89,7 @@ fn the_advice_counts_the_proxies_and_keeps_the_other_parts_of_the_key() {
     assert_eq!(advice(&two, &["--key", "path, ip"]), "path,forwarded:2");
     let table = ratelimit_with(&["replay", "-", "--limit", "5/minute"], two.as_bytes()).ok();
     assert!(table.contains("\nwarning: 8 of 8 requests have a forwarded address"), "{table}");
-    assert!(table.contains("trusted_proxies=2, pass --key forwarded:2\n"), "{table}");
+    assert!(table.contains("To limit each visitor, pass --key forwarded:2\n"), "{table}");
     let some_forged = log(NGINX, CDN, "VISITOR").repeat(2) + &log(NGINX, CDN, "192.0.2.66, VISITOR");
     assert_eq!(advice(&some_forged, &[]), "forwarded");
 }
@@ -233,4 +236,19 @@ fn asking_for_a_header_that_is_not_logged_is_pointed_out() {
     let report = replay(&log(NGINX, CDN, "-"), &["--key", "forwarded"]);
     assert_eq!(report["identities"], 1);
     assert!(report["warnings"][0].as_str().unwrap().starts_with("no line has a forwarded address"), "{report}");
+}
+
+#[test]
+fn traefiks_client_host_is_the_forwarded_address_unless_it_is_the_peer() {
+    let plain = r#"{"StartUTC":"2026-05-17T10:05:01Z","ClientAddr":"PEER:4711","ClientHost":"LIST"}"#;
+    let with_real_ip = plain.replace('}', r#","request_X-Real-Ip":"PEER"}"#);
+    for format in [plain, &with_real_ip] {
+        for (peer, key) in [(CDN, "forwarded"), (CDN, "ip"), ("10.0.0.5", "forwarded"), ("10.0.0.5", "ip")] {
+            assert_eq!(outcome(&log(format, peer, "VISITOR"), &["--key", key]), json!([8, 0, []]), "{key}: {format}");
+        }
+    }
+    for (peer, host) in [(CDN, CDN), ("[2001:db8::1]", "2001:db8::1")] {
+        let report = replay(&log(plain, peer, host), &["--key", "forwarded"]);
+        assert!(report["warnings"].to_string().contains("no line has a forwarded address"), "{report}");
+    }
 }

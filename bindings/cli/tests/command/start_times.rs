@@ -66,6 +66,24 @@ fn the_start_is_read_or_computed_in_each_format() {
 }
 
 #[test]
+fn cloudfronts_json_is_read_with_each_choice_of_time_fields() {
+    let date_and_time = r#""date":"2026-05-17","time":"10:05:09""#;
+    let milliseconds = r#""timestamp(ms)":"1779012309500""#;
+    for (times, start_ms, written_ms) in [
+        (date_and_time, 1000, 9000),
+        (milliseconds, 1250, 9500),
+        (&format!("{date_and_time},{milliseconds}"), 1250, 9500),
+        (&format!(r#""timestamp":"1779012309",{date_and_time},{milliseconds}"#), 1250, 9000),
+    ] {
+        let log =
+            format!(r#"{{{times},"c-ip":"192.0.2.1","cs-uri-stem":"/a","x-forwarded-for":"-","time-taken":"8.250"}}"#);
+        assert_eq!([time_ms(&log, &[]), time_ms(&log, &["--order", "file"])], [start_ms, written_ms], "{log}");
+        let report = replay_text(&log, "5/minute", &["--key", "ip,path"]);
+        assert_eq!(json!([report["requests"], report["warnings"]]), json!([1, []]), "{log}");
+    }
+}
+
+#[test]
 fn requests_are_decided_in_the_order_of_their_starts() {
     // They start 250 ms apart and end together, the last one first.
     let start = |at: u32| format!("10:05:{:02}.{:03}", at / 4, at % 4 * 250);

@@ -1,0 +1,155 @@
+//! Finds members of a JSON object by name, without parsing the values of the others.
+
+use super::is_value;
+use super::request::Part;
+use foldhash::fast::RandomState;
+use indexmap::IndexSet;
+use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
+use serde_json::value::RawValue;
+use std::borrow::Cow;
+use std::fmt;
+
+/// A name of a member. With dots it can also lead through objects.
+#[derive(Debug)]
+pub(super) struct Name {
+    pub(super) whole: usize,
+    /// The member before the first dot, and the rest after it.
+    pub(super) nested: Option<(usize, String)>,
+    part: Part,
+}
+
+/// The names of the members that are needed.
+pub(super) type Members = IndexSet<String, RandomState>;
+/// The values of these members, and the number of bytes after the object.
+type Found<'a> = (Vec<Option<&'a RawValue>>, usize);
+/// The names under which one field is looked for, the best first.
+pub(super) type Names = Vec<Name>;
+
+/// Removes what separates the objects of an array.
+pub(super) fn trim_array(text: &[u8]) -> &[u8] {
+    let start = text.iter().position(|byte| !b"[], \t".contains(byte)).unwrap_or(text.len());
+    &text[start..]
+}
+
+/// Notes the members that these names need.
+pub(super) fn resolve<'a>(members: &mut Members, names: impl IntoIterator<Item = (&'a str, Part)>) -> Names {
+    let mut member = |name: &str| members.insert_full(name.to_owned()).0;
+    let resolved = names.into_iter().map(|(name, part)| Name {
+        whole: member(name),
+        nested: name.split_once('.').map(|(head, rest)| (member(head), rest.to_owned())),
+        part,
+    });
+    resolved.collect()
+}
+
+/// Returns the values of the members that have one, in the order of the names.
+pub(super) fn values<'a>(names: &'a [Name], found: &'a [Option<&'a RawValue>]) -> impl Iterator<Item = Cow<'a, str>> {
+    // A line has few of the many names, so they are ruled out first.
+    let is_present = |name: &&Name| {
+        found[name.whole].is_some() || name.nested.as_ref().is_some_and(|(head, _)| found[*head].is_some())
+    };
+    names.iter().filter(is_present).filter_map(|name| {
+        let whole = found[name.whole].and_then(text_of);
+        let value = whole
+            .filter(|value| is_value(value.as_bytes()))
+            .or_else(|| name.nested.as_ref().and_then(|(head, rest)| found[*head].and_then(|raw| inside(raw, rest))))?;
+        let part = name.part.of(value.as_bytes()).filter(|part| is_value(part))?;
+        if part.len() == value.len() { Some(value) } else { Some(String::from_utf8_lossy(part).into_owned().into()) }
+    })
+}
+
+/// Returns a member of an object.
+pub(super) fn member<'a>(object: &'a RawValue, name: &str) -> Option<&'a RawValue> {
+    let json = object.get();
+    if !json.starts_with('{') {
+        return None;
+    }
+    let (found, _) = members(json.as_bytes(), &Members::from_iter([name.to_owned()])).ok()?;
+    found[0]
+}
+
+/// Looks for a name in an inner object.
+fn inside<'a>(raw: &'a RawValue, name: &str) -> Option<Cow<'a, str>> {
+    let nested = name.split_once('.');
+    let names = std::iter::once(name).chain(nested.map(|(head, _)| head)).map(str::to_owned).collect();
+    let (found, _) = members(raw.get().as_bytes(), &names).ok()?;
+    let whole = found[0].and_then(text_of).filter(|value| is_value(value.as_bytes()));
+    whole.or_else(|| nested.and_then(|(_, rest)| found[1].and_then(|raw| inside(raw, rest))))
+}
+
+/// Returns the text of a value. An array of strings, as Caddy logs the lines of a header, becomes a list with commas.
+pub(super) fn text_of(raw: &RawValue) -> Option<Cow<'_, str>> {
+    if !raw.get().starts_with('[') {
+        return scalar(raw);
+    }
+    serde_json::from_str::<Vec<String>>(raw.get()).ok().map(|lines| lines.join(", ").into())
+}
+
+/// Returns the text of a value, or `None` for null, an object and an array.
+pub(super) fn scalar(raw: &RawValue) -> Option<Cow<'_, str>> {
+    let json = raw.get();
+    match json.as_bytes().first()? {
+        b'"' if json.contains('\\') => serde_json::from_str(json).ok().map(Cow::Owned),
+        b'"' => json.get(1..json.len() - 1).map(Cow::Borrowed),
+        b'{' | b'[' | b'n' => None,
+        _ => Some(Cow::Borrowed(json)),
+    }
+}
+
+/// Reads the first object of a text. Returns the last member of each name, and the number of bytes after the object.
+pub(super) fn members<'a>(json: &'a [u8], names: &Members) -> Result<Found<'a>, serde_json::Error> {
+    let mut reader = serde_json::Deserializer::from_slice(json);
+    let found = reader.deserialize_map(Object(names))?;
+    let Err(error) = reader.end() else { return Ok((found, 0)) };
+    // Something follows. The library returns the length of an object only if it reads the object again.
+    let mut objects = serde_json::Deserializer::from_slice(json).into_iter::<IgnoredAny>();
+    objects.next();
+    let rest = trim_array(&json[objects.byte_offset()..]);
+    if rest.first().is_none_or(|byte| *byte == b'{') { Ok((found, rest.len())) } else { Err(error) }
+}
+
+struct Object<'n>(&'n Members);
+
+impl<'de> Visitor<'de> for Object<'_> {
+    type Value = Vec<Option<&'de RawValue>>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        let mut found = vec![None; self.0.len()];
+        while let Some(member) = map.next_key_seed(Member(self.0))? {
+            match member {
+                Some(index) => found[index] = Some(map.next_value()?),
+                None => {
+                    map.next_value::<IgnoredAny>()?;
+                }
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// Finds the name of a member in the list, without storing the name.
+struct Member<'n>(&'n Members);
+
+impl<'de> DeserializeSeed<'de> for Member<'_> {
+    type Value = Option<usize>;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
+        deserializer.deserialize_str(self)
+    }
+}
+
+impl Visitor<'_> for Member<'_> {
+    type Value = Option<usize>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a name")
+    }
+
+    fn visit_str<E: serde::de::Error>(self, name: &str) -> Result<Self::Value, E> {
+        Ok(self.0.get_index_of(name))
+    }
+}
