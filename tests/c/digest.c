@@ -1,4 +1,4 @@
-/* Reads calls, makes them, and writes each decision as a line of docs/decisions-format.md.
+/* Reads calls, makes them, and writes each decision as a line of docs/reference/cli.md.
  *
  *     digest LIMIT MAX_IDENTITIES < calls > lines
  *
