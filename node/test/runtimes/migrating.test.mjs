@@ -5,6 +5,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { createAdaptorServer } from "@hono/node-server";
 import { NestFactory } from "@nestjs/core";
@@ -57,7 +58,7 @@ function section(title, stages, check) {
   for (const stage of stages) {
     test(`${title}: ${stage}`, async (context) => {
       const [, code] = new RegExp(`^\`\`\`${FENCES[stage]}\n(.*?)^\`\`\`$`, "ms").exec(markdown);
-      await check((name) => run(code, name), context);
+      await check((name, edit = (same) => same) => run(edit(code), name), context);
       expectWarnings();
     });
   }
@@ -122,13 +123,32 @@ section("Coming from Upstash", ONLY_AFTER, async (load, context) => {
 section("Coming from rate-limiter-flexible", BOTH, assertTenSearchesEach);
 
 section("Coming from bottleneck", BOTH, async (load) => {
-  const paced = await load("paced");
+  const gapMs = 50;
+  const paced = await load("paced", (code) => code.replace("200", gapMs));
+  const numbers = [1, 2, 3, 4, 5, 6, 7, 8];
   const started = [];
+  let resume;
+  const stall = new Promise((resolve) => {
+    resume = resolve;
+  });
+  function job(number) {
+    started.push(number);
+    return stall;
+  }
   const beginMs = performance.now();
-  await Promise.all([1, 2, 3].map((number) => paced(async () => started.push(number))));
-  assert.deepEqual(started, [1, 2, 3]);
-  // Only a lower bound, which load cannot break. It allows for coarse clocks.
-  assert.ok(performance.now() - beginMs > 350);
+  const jobs = numbers.map((number) => paced(() => job(number)));
+  while (started.length < 5) await sleep(5);
+  // Only lower bounds, which load cannot break. They allow for coarse clocks.
+  assert.ok(performance.now() - beginMs > 3.5 * gapMs);
+
+  // The jobs that wait for a place must not collect permits during the stall.
+  await sleep(4 * gapMs);
+  assert.equal(started.length, 5);
+  const resumedMs = performance.now();
+  resume();
+  await Promise.all(jobs);
+  assert.deepEqual(started, numbers);
+  assert.ok(performance.now() - resumedMs > 1.5 * gapMs);
 });
 
 section("Coming from limiter", ONLY_AFTER, assertTenSearchesEach);

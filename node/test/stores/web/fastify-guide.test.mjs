@@ -16,8 +16,20 @@ import { warnings } from "../../support/web-warnings.mjs";
 const [{ text }] = pagesOf("migration");
 const section = text.split(/^## /m).find((each) => each.startsWith("Coming from the Fastify plugin"));
 const rows = [...section.matchAll(/^\| (.*) \| (.*) \|$/gm)].slice(1).map(([, theirs, ours]) => ({ theirs, ours }));
+
+// The page for all migrations has the options for store failures and preflights, under their Python names.
+const common = readFileSync(new URL("../../../../docs/guides/migrating.md", import.meta.url), "utf8");
+const [, whenFailing] = /@fastify\/rate-limit \| `("\w+")`/.exec(common);
+const [, whenSkipping] = /`skipOnError: true` \| `("\w+")`/.exec(common);
+assert.match(common, /`count_preflight`/);
+const commonRows = [
+  { theirs: "`skipOnError: false`", ours: `\`onStoreError: ${whenFailing}\`` },
+  { theirs: "`skipOnError: true`", ours: `\`onStoreError: ${whenSkipping}\`` },
+  { theirs: "counting CORS preflights", ours: "`countPreflight: true`" },
+];
 // packaging/pages.test.mjs compiles the types.
-const untested = new Set(rows.filter(({ theirs }) => !theirs.startsWith("the types")));
+const ownRows = rows.filter(({ theirs }) => !theirs.startsWith("the types") && theirs !== "`skipOnError`");
+const untested = new Set([...ownRows, ...commonRows]);
 
 const { url, server } = await startRedis();
 const client = new Redis(url);
