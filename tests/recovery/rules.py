@@ -1,4 +1,4 @@
-"""The rules that a cell must meet. docs/internals/testing.md states them."""
+"""The rules that a cell must meet. README.md states them."""
 
 from dataclasses import dataclass
 

@@ -1,7 +1,7 @@
 //! Deterministic simulation of failure handling: the real driver and queue, on one thread and on virtual time.
 //!
 //! A seed becomes a [`scenario`], the [`world`] runs it against a store behind a faulty [`network`], and the
-//! [`invariants`] judge the recorded [`history`]. `docs/internals/simulation.md` explains how to use and extend it.
+//! [`invariants`] judge the recorded [`history`]. `README.md` states them, and explains how to extend it.
 
 #![cfg(feature = "std")]
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]

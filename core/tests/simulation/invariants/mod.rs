@@ -1,4 +1,4 @@
-//! The invariants of `docs/internals/simulation.md`. They judge the history, and never look into the driver.
+//! The invariants of `../README.md`. They judge the history, and never look into the driver.
 
 mod blocks;
 mod denials;
