@@ -8,9 +8,10 @@ use super::fallback::choose;
 use super::in_flight::OnFreed;
 use super::mode::Mode;
 use super::query::Query;
-use super::request::{LATE_MS, Outcome, Started};
+use super::request::{Outcome, Started};
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
+use super::timeout::LATE_MS;
 use super::warnings::Topic;
 use crate::algorithm::Action;
 use crate::decision::Decision;
@@ -52,7 +53,7 @@ impl StoreRequest {
     pub(crate) fn may_have_run(&self) -> bool {
         match &self.started {
             Started::Done(_) => self.was_sent,
-            Started::Sent(request) => request.may_have_run,
+            Started::Sent(request) => request.reply.may_have_run,
         }
     }
 

@@ -5,7 +5,7 @@
 //!
 //! If the caller was not allowed, a late grant is rolled back. Its request has a hold until then, for a limited time.
 
-use super::request::LATE_MS;
+use super::timeout::LATE_MS;
 use crate::decision::{DecidedBy, Decision};
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::operation::Operation;

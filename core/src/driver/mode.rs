@@ -1,6 +1,6 @@
 //! Who sends a request. That decides how long it may take, and what happens if the store fails.
 
-use super::request::LATE_MS;
+use super::timeout::LATE_MS;
 use crate::operation::Operation;
 
 /// How long a request may go on after the timeout of its call, unless the deadline is shorter.

@@ -8,7 +8,7 @@
 //! 6. The breaker and the deny cache see the result. Without a reply, the fallback answers.
 //! 7. If the caller has stopped waiting, a background task reads the reply, and rolls back a grant.
 //!
-//! The last two steps are in `in_flight.rs`.
+//! The wait of step 5 is in `pending_reply.rs`, and the last two steps are in `in_flight.rs`.
 
 use super::backend::{Sent, Times, task_of};
 use super::call::{Call, Step, Work};
@@ -17,9 +17,11 @@ use super::error::Failure;
 use super::in_flight::{InFlight, OnFreed};
 use super::load::{Candidate, Load};
 use super::mode::Mode;
+use super::pending_reply::PendingReply;
 use super::query::Query;
 use super::settings::OnFailure;
 use super::supervisor::Supervisor;
+use super::timeout::{LATE_MS, TIMED_OUT};
 use crate::decision::DecidedBy;
 use crate::key::KeyRef;
 use crate::operation::{Operation, Reply};
@@ -27,9 +29,6 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use core::task::Waker;
 
-/// How long a background task waits for a reply.
-pub(super) const LATE_MS: u64 = 10_000;
-pub(super) const TIMED_OUT: &str = "no answer before the timeout";
 const SHED: &str = "the call was not sent, because earlier calls were answered late";
 
 /// A reply, and the failure that made it degraded.
@@ -55,17 +54,9 @@ pub(super) enum Started {
 pub(super) struct Request {
     /// Moves to a background task when the caller stops waiting.
     in_flight: Option<InFlight>,
-    /// `None` once the store has ended the request.
-    sent: Option<Sent>,
-    /// When the current deadline started.
-    began_ms: u64,
-    /// When the caller stops waiting, even for a store that is only busy.
-    ends_ms: u64,
+    pub(super) reply: PendingReply,
     /// False for a rollback while the circuit breaker is open.
     is_awaited: bool,
-    has_missed_deadline: bool,
-    /// False once the store has reported that it did not execute the request.
-    pub(super) may_have_run: bool,
 }
 
 impl Supervisor {
@@ -153,15 +144,8 @@ impl Supervisor {
         in_flight.breaker.sending(now_ms);
         let times = Times { at_ms, deadline_ms, send_until_ms: position.send_until_ms };
         let sent = self.backend.send(in_flight.ticket.to_query(query), times);
-        Started::Sent(Box::new(Request {
-            in_flight: Some(in_flight),
-            sent: Some(sent),
-            began_ms: now_ms,
-            ends_ms,
-            is_awaited,
-            has_missed_deadline: false,
-            may_have_run: true,
-        }))
+        let reply = PendingReply::new(&in_flight, sent, now_ms, ends_ms);
+        Started::Sent(Box::new(Request { in_flight: Some(in_flight), reply, is_awaited }))
     }
 
     /// Does the part of an operation that concerns this process. Returns the reply if the store is not needed.
@@ -209,97 +193,15 @@ impl Request {
 impl Work<Outcome> for Request {
     fn poll(&mut self, waker: &Waker) -> Result<Outcome, Step<Outcome>> {
         let Some(in_flight) = &mut self.in_flight else { return Err(Step::Sleep(None)) };
-        let (supervisor, breaker) = (&in_flight.supervisor, &in_flight.breaker);
-        // The time is read first, so a reply that has arrived by then wins over the deadline.
-        let (now_ms, mut deadline_ms) = (supervisor.limit.clock.now_ms(), supervisor.settings.deadline_ms);
-        let mut poll_in_ms = u64::MAX;
-        let result = match &mut self.sent {
-            Some(Sent::Done(result)) => Some(result.clone()),
-            Some(Sent::Later(reply)) => Work::poll(reply, waker).ok(),
-            Some(Sent::Queued(request)) => match request.poll(waker) {
-                Step::Done(result) => Some(result),
-                Step::Sleep(wait_ms) => {
-                    poll_in_ms = wait_ms.unwrap_or(u64::MAX);
-                    None
-                }
-            },
-            None => None,
-        };
-        if let Some(result) = result {
-            self.sent = None;
-            self.may_have_run = result.as_ref().err().is_none_or(Failure::may_have_run);
-            breaker.observe(&result, now_ms);
-            in_flight.observe_load(&result, self.has_missed_deadline, now_ms);
-            // If the caller polls after its deadline, it was stalled, and the delay says nothing about the store.
-            if result.is_ok() && now_ms < self.began_ms + deadline_ms {
-                breaker.measure(deadline_ms, now_ms);
-            }
-            match result {
-                // The request was never sent. A store that reports its health shows at the deadline whether its server
-                // was to blame. For any other store, only this process was.
-                Err(Failure::Silence(_)) if supervisor.profile.transport.has_connections() => {}
-                Err(Failure::Silence(cause)) => return Ok(in_flight.finish(Err(Failure::Busy(cause)))),
-                result => return Ok(in_flight.finish(result)),
-            }
-        }
-
-        let will_end = self.sent.is_some() && supervisor.profile.transport.has_connections();
-        // Clearing many keys takes longer than a decision.
-        match in_flight.operation {
-            Operation::Clear if will_end => return Err(Step::Sleep(None)),
-            Operation::Clear if self.sent.is_some() => {
-                deadline_ms = deadline_ms.max(LATE_MS);
-                self.ends_ms = self.began_ms + deadline_ms;
-            }
-            _ => {}
-        }
-        let is_due = now_ms >= self.ends_ms.min(self.began_ms + deadline_ms);
-        #[cfg(feature = "std")]
-        if is_due && supervisor.backend.executor().waits_for_caller() {
-            return Err(Step::Sleep(Some(0)));
-        }
-        if is_due
-            && let Some(Sent::Queued(request)) = &self.sent
-            && let Some(failure) = request.contention()
-        {
-            let result = Err(failure);
-            breaker.observe(&result, now_ms);
-            return Ok(in_flight.finish(result));
-        }
-        if now_ms >= self.began_ms + deadline_ms {
-            self.has_missed_deadline = true;
-            if let Some(position) = &in_flight.position {
-                breaker.health.load.timed_out(position, now_ms);
-            }
-            let lacks_evidence = supervisor.backend.executor().loses_late_replies();
-            #[cfg(feature = "std")]
-            let lacks_evidence = lacks_evidence || supervisor.backend.executor().is_function_idle();
-            let failure = match lacks_evidence {
-                true => breaker.assume_slow(deadline_ms, now_ms),
-                false => breaker.timed_out(self.began_ms, deadline_ms, now_ms),
-            };
-            let is_late = matches!(self.sent, Some(Sent::Later(_) | Sent::Queued(_)))
-                && breaker.expects_late_reply(deadline_ms, now_ms);
-            let expects_reply = matches!(failure, Failure::Busy(_)) && (will_end || is_late);
-            let is_closed = matches!(in_flight.mode, Mode::Waiting { .. }) && supervisor.is_closed();
-            if !expects_reply || is_closed || now_ms >= self.ends_ms {
-                return Ok(in_flight.finish(Err(failure)));
-            }
-            // The store is only busy and the caller has time left, so it waits for the same reply.
-            self.began_ms = now_ms;
-        } else if now_ms >= self.ends_ms {
-            let failure = breaker.explain_early_end(deadline_ms, now_ms, TIMED_OUT);
-            return Ok(in_flight.finish(Err(failure)));
-        }
-        let left_ms = self.ends_ms.min(self.began_ms + deadline_ms) - now_ms;
-        Err(Step::Sleep(Some(left_ms.min(poll_in_ms))))
+        let result = self.reply.poll(in_flight, waker).answer()?;
+        Ok(in_flight.finish(result))
     }
 }
 
 impl Drop for Request {
     fn drop(&mut self) {
         let Some(mut in_flight) = self.in_flight.take() else { return };
-        let reply = match self.sent.take() {
+        let reply = match self.reply.sent.take() {
             Some(Sent::Later(reply)) => reply,
             Some(Sent::Queued(mut request)) => {
                 request.leave();

@@ -7,7 +7,7 @@ use super::member::{Member, Woken};
 use super::race::RACES;
 use crate::clock::Clock;
 use crate::driver::error::Failure;
-use crate::driver::request::LATE_MS;
+use crate::driver::timeout::LATE_MS;
 use crate::operation::Reply;
 use crate::sync::{AtomicU64, Lock, Ordering};
 use alloc::collections::{BTreeMap, VecDeque};
