@@ -1,27 +1,17 @@
 //! One attempt to take a place: a single request to the store, under an ID of its own.
 
-use super::Places;
-use super::admission::denied;
 use super::grants::{Grant, Grants, Receipt};
-use crate::decision::{DecidedBy, Decision, Kind};
-use crate::driver::{Failure, Step, StoreRequest};
+use super::view::{Outcome, View, denied};
+use crate::decision::DecidedBy;
+use crate::driver::{Step, StoreRequest};
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use alloc::sync::Arc;
 use core::mem;
 use core::task::Waker;
 
-/// How an attempt has ended.
-pub(super) enum Outcome {
-    /// The limit is in memory, where the ledger decides.
-    NoStore,
-    Granted(Grant),
-    Denied(Decision),
-    Failed(Failure),
-}
-
 /// An attempt in flight. Dropping it frees whatever the store grants.
 pub(super) struct Attempt {
-    places: Arc<Places>,
+    view: Arc<View>,
     key: OwnedKey,
     /// `None` once the attempt has ended.
     put: Option<(StoreRequest, Receipt)>,
@@ -33,49 +23,47 @@ pub(super) struct Attempt {
     is_second_try: bool,
 }
 
-impl Places {
+impl Attempt {
     /// Starts an attempt, or returns its outcome if that needs no request. `left_ms` is what remains of the timeout of a
     /// call that waits.
-    pub(super) fn attempt(self: &Arc<Self>, key: KeyRef<'_>, left_ms: Option<u64>) -> Result<Attempt, Outcome> {
-        let now_ms = self.now_ms();
-        self.ledger.expire_reservations(now_ms);
-        if self.limit == 0 {
-            return Err(Outcome::Denied(self.view.exceeds_limit(now_ms)));
+    pub(super) fn start(view: &Arc<View>, key: KeyRef<'_>, left_ms: Option<u64>) -> Result<Attempt, Outcome> {
+        let now_ms = view.store().now_ms();
+        view.ledger().expire_reservations(now_ms);
+        if view.limit == 0 {
+            return Err(Outcome::Denied(view.limiter.exceeds_limit(now_ms)));
         }
-        if self.grants == Grants::None {
+        if view.store().grants == Grants::None {
             return Err(Outcome::NoStore);
         }
-        if self.can_outrun_renewals() && self.ledger.held(key) >= self.limit {
-            return Err(Outcome::Denied(denied(Kind::Denied, self.decision(DecidedBy::Store, now_ms))));
+        if view.store().can_outrun_renewals() && view.ledger().rows.held(key) >= view.limit {
+            return Err(Outcome::Denied(view.denial(DecidedBy::Store, now_ms)));
         }
-        Ok(Attempt::send(self, key, self.wide.check_timeout_ms(left_ms), false))
+        Ok(Attempt::send(view, key, view.store().wide.check_timeout_ms(left_ms), false))
     }
-}
 
-impl Attempt {
-    fn send(places: &Arc<Places>, key: KeyRef<'_>, timeout_ms: u64, is_second_try: bool) -> Attempt {
-        let (sent_ms, began_ms) = (places.now_ms(), places.steady_ms());
-        let mut receipt = places.new_receipt();
-        let request = places.view.attempt_in_store(receipt.begin_put(key), timeout_ms);
-        let (places, key) = (Arc::clone(places), OwnedKey::new(key));
-        Attempt { places, key, put: Some((request, receipt)), timeout_ms, sent_ms, began_ms, is_second_try }
+    fn send(view: &Arc<View>, key: KeyRef<'_>, timeout_ms: u64, is_second_try: bool) -> Attempt {
+        let (sent_ms, began_ms) = (view.store().now_ms(), view.store().steady_ms());
+        let mut receipt = view.store().new_receipt();
+        let request = view.limiter.attempt_in_store(receipt.begin_put(key), timeout_ms);
+        let (view, key) = (Arc::clone(view), OwnedKey::new(key));
+        Attempt { view, key, put: Some((request, receipt)), timeout_ms, sent_ms, began_ms, is_second_try }
     }
 
     pub(super) fn poll<T>(&mut self, waker: &Waker) -> Result<Outcome, Step<T>> {
         let Some((request, receipt)) = &mut self.put else { return Err(Step::Sleep(None)) };
         let result = request.poll(waker)?;
         let mut receipt = *receipt;
-        let (places, key) = (&self.places, self.key.as_key());
+        let (view, key) = (&self.view, self.key.as_key());
         if result.is_err() && request.may_have_run() {
-            places.release_later(key, receipt, request);
+            view.releaser().release_later(key, receipt, request);
         }
         self.put = None;
-        places.ledger.outage.observe(&result, self.began_ms, places.steady_ms());
+        view.ledger().outage.observe(&result, self.began_ms, view.store().steady_ms());
         let decision = match result {
             Ok(reply) => reply.decision(),
             Err(failure) => return Ok(Outcome::Failed(failure)),
         };
-        places.resend_without_timer();
+        view.releaser().resend_without_timer();
         if decision.blocked {
             return Ok(Outcome::Denied(decision));
         }
@@ -84,15 +72,15 @@ impl Attempt {
         }
 
         receipt.end_put(Some(decision));
-        let now_ms = places.now_ms();
-        if !places.has_expired(self.sent_ms, now_ms) {
+        let now_ms = view.store().now_ms();
+        if !view.store().has_expired(self.sent_ms, now_ms) {
             return Ok(Outcome::Granted(Grant { decision, receipt, sent_ms: self.sent_ms }));
         }
-        places.discard(key, receipt);
+        view.releaser().discard(key, receipt);
         if self.is_second_try {
-            return Ok(Outcome::Denied(denied(Kind::Denied, places.decision(DecidedBy::Nobody, now_ms))));
+            return Ok(Outcome::Denied(view.denial(DecidedBy::Nobody, now_ms)));
         }
-        *self = Attempt::send(places, key, self.timeout_ms, true);
+        *self = Attempt::send(view, key, self.timeout_ms, true);
         self.poll(waker)
     }
 }
@@ -100,14 +88,14 @@ impl Attempt {
 impl Drop for Attempt {
     fn drop(&mut self) {
         let put = self.put.take();
-        if self.places.is_inherited() {
-            mem::forget((put, Arc::clone(&self.places)));
+        if self.view.store().is_inherited() {
+            mem::forget((put, Arc::clone(&self.view)));
         } else if let Some((request, receipt)) = put
             && request.may_have_run()
         {
             // The put goes first, in case its client only sends it in the background.
             drop(request);
-            self.places.discard(self.key.as_key(), receipt);
+            self.view.releaser().discard(self.key.as_key(), receipt);
         }
     }
 }

@@ -1,10 +1,8 @@
-//! The interface to the store: how a lease gets its grant, and what identifies that grant later.
+//! How a lease gets its grant in the store, and what identifies that grant later.
 
-use super::Places;
 use crate::decision::Decision;
 use crate::driver::{LeaseAction, LeaseId, Operation, Profile, Query, Transport};
 use crate::key::KeyRef;
-use core::sync::atomic::{AtomicUsize, Ordering};
 use sha2::{Digest, Sha256};
 
 /// How a store counts leases. It is chosen when the limit is created.
@@ -85,37 +83,6 @@ impl Receipt {
 
     pub(super) fn can_repeat_release(self) -> bool {
         matches!(self, Receipt::WithId { .. })
-    }
-}
-
-impl Places {
-    /// Returns the receipt of a lease that the store has not heard of.
-    pub(super) fn new_receipt(&self) -> Receipt {
-        match self.grants {
-            Grants::WithIds => Receipt::WithId { id: self.random_id(), was_granted: false, unanswered_puts: 0 },
-            Grants::None | Grants::Anonymous => Receipt::Anonymous(None),
-        }
-    }
-
-    /// Returns the request that frees what the store may have, or `None` if it has nothing.
-    pub(super) fn release_query<'a>(&self, key: KeyRef<'a>, receipt: Receipt) -> Option<Query<KeyRef<'a>>> {
-        match receipt {
-            Receipt::WithId { id, unanswered_puts: 1.., .. } => {
-                Some(Query::Lease { key, id, action: LeaseAction::Bury })
-            }
-            Receipt::WithId { id, was_granted: true, .. } => Some(Query::Lease { key, id, action: LeaseAction::Drop }),
-            Receipt::Anonymous(Some(grant)) => Some(Query::Apply(self.wide.rollback_of(key, grant))),
-            Receipt::WithId { .. } | Receipt::Anonymous(None) => None,
-        }
-    }
-
-    /// The children of a fork inherit the secret and the counter. They differ in their process ID, or else in the time.
-    fn random_id(&self) -> LeaseId {
-        static COUNTER: AtomicUsize = AtomicUsize::new(0);
-        let count = COUNTER.fetch_add(1, Ordering::Relaxed) as u64;
-        let [first, second] = self.ledger.secret();
-        let words = [first, second, count, self.process.into(), self.steady_ms()];
-        hashed_id(&[words.map(u64::to_le_bytes).as_flattened()])
     }
 }
 

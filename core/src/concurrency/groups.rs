@@ -4,23 +4,20 @@
 //! The renewers share one cap on renewals in flight, and take over the leases of a group whose renewer is gone. Where
 //! a thread or the only event loop renews, there is one group.
 
-use super::lease::Claim;
 use alloc::collections::BTreeMap;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::task::Waker;
 
 /// A renewer whose timer is this late is on an event loop that is stopped or blocked.
 const STALL_MS: u64 = 1_000;
 
-#[derive(Default)]
-pub(super) struct Groups(Vec<Group>);
+/// `C` is the claim of a lease.
+pub(super) struct Groups<C>(Vec<Group<C>>);
 
-#[derive(Default)]
-pub(super) struct Group {
+pub(super) struct Group<C> {
     loop_id: u64,
     /// By due time and number.
-    pub(super) claims: BTreeMap<(u64, u64), Arc<Claim>>,
+    pub(super) claims: BTreeMap<(u64, u64), C>,
     /// `None` if it has no renewer.
     pub(super) waker: Option<Waker>,
     /// The renewer polls again by this time, so a lease that is due later need not wake it.
@@ -38,7 +35,19 @@ pub(super) struct Turn {
     pub(super) steady_ms: u64,
 }
 
-impl Group {
+impl<C> Group<C> {
+    fn new(loop_id: u64) -> Self {
+        Group {
+            loop_id,
+            claims: BTreeMap::new(),
+            waker: None,
+            wakes_ms: 0,
+            timer_ms: 0,
+            in_flight: 0,
+            has_new_lease: false,
+        }
+    }
+
     /// Returns whether another renewer works on this group.
     fn has_other_renewer(&self, turn: Turn) -> bool {
         self.loop_id != turn.loop_id && self.waker.is_some() && turn.steady_ms < self.timer_ms + STALL_MS
@@ -49,12 +58,18 @@ impl Group {
     }
 }
 
-impl Groups {
+impl<C> Default for Groups<C> {
+    fn default() -> Self {
+        Groups(Vec::new())
+    }
+}
+
+impl<C> Groups<C> {
     /// Returns the group of an event loop. Adding one forgets those that are no longer used.
-    pub(super) fn of(&mut self, loop_id: u64) -> &mut Group {
+    pub(super) fn of(&mut self, loop_id: u64) -> &mut Group<C> {
         let index = self.0.iter().position(|group| group.loop_id == loop_id).unwrap_or_else(|| {
             self.0.retain(|group| group.waker.is_some() || !group.claims.is_empty());
-            self.0.push(Group { loop_id, ..Group::default() });
+            self.0.push(Group::new(loop_id));
             self.0.len() - 1
         });
         &mut self.0[index]
@@ -83,7 +98,7 @@ impl Groups {
     }
 
     /// Takes the next lease of a renewer that has so many renewals `in_flight`, if it is due and fits under the cap.
-    pub(super) fn pop_due(&mut self, turn: Turn, now_ms: u64, in_flight: usize, cap: usize) -> Option<Arc<Claim>> {
+    pub(super) fn pop_due(&mut self, turn: Turn, now_ms: u64, in_flight: usize, cap: usize) -> Option<C> {
         let (due_ms, loop_id) = self.next(turn)?;
         if due_ms > now_ms || in_flight + self.used_by_others(turn, due_ms) >= cap {
             return None;

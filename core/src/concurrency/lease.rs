@@ -1,10 +1,11 @@
 //! A held place.
 
-use super::Places;
-use super::acquire::SHORT_PAUSE_MS;
 use super::grants::{Grants, Receipt};
-use super::ledger::RowId;
-use super::renewal::{Schedule, next_renewal_ms};
+use super::pool::Pool;
+use super::renewal::next_renewal_ms;
+use super::renewer::Renewer;
+use super::rows::RowId;
+use super::schedule::{Claim, ClaimState, Schedule};
 use crate::decision::{DecidedBy, Decision};
 use crate::driver::Call;
 use crate::key::{AsKey, KeyRef, OwnedKey};
@@ -14,7 +15,7 @@ use core::{fmt, mem};
 
 /// A held place. Dropping it starts the release. In the child of a fork it does nothing.
 pub struct Lease {
-    places: Arc<Places>,
+    pool: Arc<Pool>,
     row: RowId,
     decision: Decision,
     /// `None` if the store needs no grants.
@@ -22,71 +23,24 @@ pub struct Lease {
     is_released: bool,
 }
 
-/// What a lease shares with its renewal.
-pub(super) struct Claim {
-    pub(super) places: Arc<Places>,
-    pub(super) key: OwnedKey,
-    pub(super) number: u64,
-    row: RowId,
-    pub(super) acquired_ms: u64,
-    /// Locked before a schedule, and never during a request, which can run the user's warning callback.
-    pub(super) state: Lock<ClaimState>,
-}
-
-pub(super) struct ClaimState {
-    /// `None` after the release.
-    pub(super) receipt: Option<Receipt>,
-    pub(super) due_ms: u64,
-    /// Selects its group in the schedule.
-    pub(super) loop_id: u64,
-    /// `None` until renewal is started, and after the release.
-    pub(super) schedule: Option<Arc<Schedule>>,
-}
-
-impl Claim {
-    pub(super) fn is_valid(&self) -> bool {
-        self.places.ledger.contains(self.row)
-    }
-
-    /// Stops the renewal, and starts the release in the store.
-    fn release(&self) -> Call<()> {
-        let mut state = self.state.lock();
-        let (receipt, schedule, due_ms) = (state.receipt.take(), state.schedule.take(), state.due_ms);
-        let loop_id = state.loop_id;
-        drop(state);
-        let call = match receipt {
-            // After a clear, an anonymous grant of the same millisecond belongs to another lease.
-            Some(receipt) if receipt.can_repeat_release() || self.is_valid() => {
-                self.places.release(self.key.as_key(), receipt, schedule.as_ref())
-            }
-            _ => Call::done(()),
-        };
-        // Only now, so that the renewer stays to resend the release.
-        if let Some(schedule) = schedule {
-            schedule.remove(loop_id, due_ms, self.number);
-        }
-        call
-    }
-}
-
 impl Lease {
     /// Creates a lease. Without a `receipt`, the store learns of it from its first renewal.
     pub(super) fn new(
-        places: &Arc<Places>,
+        pool: &Arc<Pool>,
         key: KeyRef<'_>,
         row: RowId,
         decision: Decision,
         receipt: Option<Receipt>,
         acquired_ms: u64,
     ) -> Lease {
-        let claim = (places.grants != Grants::None).then(|| {
-            let due_ms = acquired_ms + next_renewal_ms(places.lease_ms, receipt.is_some());
-            let receipt = Some(receipt.unwrap_or_else(|| places.new_receipt()));
+        let claim = (pool.store.grants != Grants::None).then(|| {
+            let due_ms = acquired_ms + next_renewal_ms(pool.store.lease_ms, receipt.is_some());
+            let receipt = Some(receipt.unwrap_or_else(|| pool.store.new_receipt()));
             let state = Lock::new(ClaimState { receipt, due_ms, loop_id: 0, schedule: None });
-            let number = places.ledger.next_arrival();
-            Arc::new(Claim { places: Arc::clone(places), key: OwnedKey::new(key), number, row, acquired_ms, state })
+            let number = pool.ledger.next_arrival();
+            Arc::new(Claim { key: OwnedKey::new(key), number, row, acquired_ms, state })
         });
-        Lease { places: Arc::clone(places), row, decision, claim, is_released: false }
+        Lease { pool: Arc::clone(pool), row, decision, claim, is_released: false }
     }
 
     pub fn decision(&self) -> &Decision {
@@ -109,13 +63,28 @@ impl Lease {
     /// ones wait in the schedule, where they neither time out nor delay other calls.
     #[must_use]
     pub fn renew_on(&self, loop_id: u64, max_in_flight: usize) -> Option<Call<()>> {
-        self.places.schedule.start(self.claim.as_ref()?, loop_id, max_in_flight)
+        self.renew_in(&self.pool.schedule, self.claim.as_ref()?, loop_id, max_in_flight)
     }
 
     /// Returns a call that renews only this lease and ends with its release, for a timer that belongs to a request.
     #[must_use]
     pub fn renew_alone(&self) -> Option<Call<()>> {
-        self.claim.as_ref().and_then(|claim| Schedule::for_one_lease().start(claim, 0, 1))
+        let claim = self.claim.as_ref()?;
+        self.renew_in(&Schedule::for_one_lease(), claim, 0, 1)
+    }
+
+    fn renew_in(
+        &self,
+        schedule: &Arc<Schedule>,
+        claim: &Arc<Claim>,
+        loop_id: u64,
+        max_in_flight: usize,
+    ) -> Option<Call<()>> {
+        if self.pool.store.is_inherited() {
+            return None;
+        }
+        let needs_renewer = schedule.add(claim, loop_id, self.pool.store.steady_ms());
+        needs_renewer.then(|| Renewer::start(&self.pool, schedule, loop_id, max_in_flight))
     }
 
     /// Frees the place. The call ends when the store has replied or failed, by its deadline. Dropping it does not cancel
@@ -124,32 +93,45 @@ impl Lease {
         if mem::replace(&mut self.is_released, true) {
             return Call::done(());
         }
-        if self.places.is_inherited() {
-            mem::forget((self.claim.take(), Arc::clone(&self.places)));
+        let Pool { store, ledger, .. } = &*self.pool;
+        if store.is_inherited() {
+            mem::forget((self.claim.take(), Arc::clone(&self.pool)));
             return Call::done(());
         }
         let Some(claim) = self.claim.take() else {
-            self.places.ledger.remove(self.row, None);
+            ledger.rows.remove(self.row, None);
             return Call::done(());
         };
         // The release is sent first, so that it reaches the store before the attempt of a waiter.
-        let call = claim.release();
-        self.places.ledger.remove(self.row, Some(self.yield_place(claim.acquired_ms)));
+        let call = self.release_in_store(&claim);
+        let was_last = self.decision.remaining == 0 && self.decision.decided_by == DecidedBy::Store;
+        let free_at_ms = if was_last && store.has_real_peers() {
+            ledger.pauses.yield_place(self.row.hash, claim.acquired_ms, store.steady_ms())
+        } else {
+            0
+        };
+        ledger.rows.remove(self.row, Some(free_at_ms));
         call
     }
 
-    /// Leaves a key's last place to other processes for a tenth of the time that it was held, and returns until when.
-    /// Otherwise this process would take it back at once, and they would never find it free.
-    fn yield_place(&self, acquired_ms: u64) -> u64 {
-        let was_last = self.decision.remaining == 0 && self.decision.decided_by == DecidedBy::Store;
-        if !was_last || !self.places.has_real_peers() {
-            return 0;
+    /// Stops the renewal, and starts the release in the store.
+    fn release_in_store(&self, claim: &Claim) -> Call<()> {
+        let mut state = claim.state.lock();
+        let (receipt, schedule, due_ms) = (state.receipt.take(), state.schedule.take(), state.due_ms);
+        let loop_id = state.loop_id;
+        drop(state);
+        let call = match receipt {
+            // After a clear, an anonymous grant of the same millisecond belongs to another lease.
+            Some(receipt) if receipt.can_repeat_release() || self.pool.ledger.rows.contains(self.row) => {
+                self.pool.releaser.release(claim.key.as_key(), receipt, schedule.as_ref())
+            }
+            _ => Call::done(()),
+        };
+        // Only now, so that the renewer stays to resend the release.
+        if let Some(schedule) = schedule {
+            schedule.remove(loop_id, due_ms, claim.number);
         }
-        let now_ms = self.places.steady_ms();
-        // Dividing first lets jobs of under 10 ms add up to a pause.
-        let until_ms = now_ms + (now_ms / 10).saturating_sub(acquired_ms / 10).min(SHORT_PAUSE_MS);
-        self.places.ledger.yield_until(self.row, until_ms);
-        until_ms
+        call
     }
 }
 

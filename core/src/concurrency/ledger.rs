@@ -1,240 +1,37 @@
-//! The leases and waiters that one process has in a limit. All its handles share them.
+//! What one process knows of a limit without asking the store. All its handles share that.
 
-use super::line::{Line, Position};
 use super::outage::Outage;
+use super::pauses::Pauses;
 use super::reserved::Reserved;
-use crate::decision::Kind;
+use super::rows::Rows;
 use crate::driver::Extension;
-use crate::hash::Seed;
-use crate::key::{AsKey, KeyRef, OwnedKey};
-use crate::sync::{AtomicU64, Lock, Ordering};
+use crate::sync::{AtomicU64, Ordering};
 use alloc::sync::Arc;
-use alloc::vec::Vec;
-use core::task::Waker;
-use hashbrown::HashTable;
-
-/// What a new lease has to fit.
-#[derive(Clone, Copy)]
-pub(super) enum Bound {
-    Limit(u32),
-    /// No store has decided, so the call must also leave the waiters before it their places, and be within the cap on keys.
-    Turn {
-        limit: u32,
-        arrival: u64,
-        max_keys: u64,
-    },
-}
-
-/// Finds a lease's row without its key. It finds none once the lease is invalid.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct RowId {
-    hash: u64,
-    serial: u64,
-}
 
 #[derive(Default)]
 pub(super) struct Ledger {
-    state: Lock<State>,
-    seed: Seed,
-    arrivals: AtomicU64,
-    pub(super) outage: Outage,
+    pub(super) rows: Rows,
     pub(super) reserved: Reserved,
-}
-
-#[derive(Default)]
-struct State {
-    rows: HashTable<Row>,
-    totals: Totals,
-    random: Option<u64>,
-    /// The hash of the key that was last left to other processes, and until which steady time.
-    yielded: (u64, u64),
-}
-
-#[derive(Default)]
-struct Totals {
-    keys: u64,
-    waiters: usize,
-    serials: u64,
-}
-
-/// It only stays while it has a lease, a waiter or a repeated check.
-struct Row {
-    id: RowId,
-    key: OwnedKey,
-    held: u32,
-    /// Each with its limit. None is empty.
-    lines: Vec<(u32, Line)>,
-    /// Whether a request is repeating its denied check.
-    has_repeat: bool,
-}
-
-impl Row {
-    fn line(&self, limit: u32) -> Option<&Line> {
-        self.lines.iter().find(|(own, _)| *own == limit).map(|(_, line)| line)
-    }
-
-    fn is_unused(&self) -> bool {
-        self.held == 0 && self.lines.is_empty() && !self.has_repeat
-    }
-
-    /// Returns the wakers of the waiters that can proceed.
-    fn front(&self) -> Vec<Waker> {
-        self.lines.iter().flat_map(|(_, line)| line.front()).collect()
-    }
+    pub(super) outage: Outage,
+    pub(super) pauses: Pauses,
+    arrivals: AtomicU64,
 }
 
 impl Ledger {
-    fn hash(&self, key: KeyRef<'_>) -> u64 {
-        let word = |chunk: &[u8]| chunk.iter().fold(0, |word, byte| word << 8 | u64::from(*byte));
-        key.bytes().chunks(8).fold(key.bytes().len() as u64, |hash, chunk| self.seed.hash(&[hash, word(chunk)]))
-    }
-
-    fn read<T>(&self, key: KeyRef<'_>, run: impl FnOnce(Option<&Row>) -> T) -> T {
-        let hash = self.hash(key);
-        run(self.state.lock().rows.find(hash, |row| row.key.as_key() == key))
-    }
-
-    fn write<T>(&self, key: KeyRef<'_>, run: impl FnOnce(&mut Row, &mut Totals) -> T) -> T {
-        let hash = self.hash(key);
-        let State { rows, totals, .. } = &mut *self.state.lock();
-        let mut entry = rows.entry(hash, |row| row.key.as_key() == key, |row| row.id.hash).or_insert_with(|| {
-            totals.serials += 1;
-            let id = RowId { hash, serial: totals.serials };
-            Row { id, key: OwnedKey::new(key), held: 0, lines: Vec::new(), has_repeat: false }
-        });
-        let result = run(entry.get_mut(), totals);
-        if entry.get().is_unused() {
-            entry.remove();
-        }
-        result
-    }
-
-    pub(super) fn held(&self, key: KeyRef<'_>) -> u32 {
-        self.read(key, |row| row.map_or(0, |row| row.held))
-    }
-
-    /// Records a lease if it fits, and returns its row and the key's leases.
-    pub(super) fn add(&self, key: KeyRef<'_>, bound: Bound) -> Result<(RowId, u32), Kind> {
-        self.write(key, |row, totals| match bound {
-            Bound::Limit(limit) | Bound::Turn { limit, .. } if row.held >= limit => Err(Kind::Denied),
-            Bound::Turn { limit, arrival, .. }
-                if row.line(limit).is_some_and(|line| !line.leaves_place(arrival, limit - row.held)) =>
-            {
-                Err(Kind::Denied)
-            }
-            Bound::Turn { max_keys, .. } if row.held == 0 && totals.keys >= max_keys => Err(Kind::Saturated),
-            _ => {
-                totals.keys += u64::from(row.held == 0);
-                row.held += 1;
-                Ok((row.id, row.held))
-            }
-        })
-    }
-
-    /// Removes a lease, and wakes the waiters of its key. With a store, they ask for its place at `free_at_ms`.
-    pub(super) fn remove(&self, id: RowId, free_at_ms: Option<u64>) {
-        let mut state = self.state.lock();
-        let State { rows, totals, .. } = &mut *state;
-        let Ok(mut entry) = rows.find_entry(id.hash, |row| row.id == id) else { return };
-        let row = entry.get_mut();
-        row.held -= 1;
-        totals.keys -= u64::from(row.held == 0);
-        if row.is_unused() {
-            entry.remove();
-        } else if !row.lines.is_empty() {
-            for (_, line) in &mut row.lines {
-                line.free_at_ms = line.free_at_ms.or(free_at_ms);
-            }
-            let front = row.front();
-            drop(state);
-            front.into_iter().for_each(Waker::wake);
-        }
-    }
-
-    /// Takes the key's one right to repeat a denied check, unless this process's own leases explain the denial.
-    pub(super) fn claim_repeat(&self, key: KeyRef<'_>, limit: u32) -> bool {
-        self.write(key, |row, _| row.held < limit && !core::mem::replace(&mut row.has_repeat, true))
-    }
-
-    pub(super) fn end_repeat(&self, key: KeyRef<'_>) {
-        self.write(key, |row, _| row.has_repeat = false);
-    }
-
-    pub(super) fn contains(&self, id: RowId) -> bool {
-        self.state.lock().rows.find(id.hash, |row| row.id == id).is_some()
-    }
-
-    pub(super) fn invalidate(&self) {
-        self.reserved.clear();
-        let mut state = self.state.lock();
-        let State { rows, totals, .. } = &mut *state;
-        totals.keys = 0;
-        rows.retain(|row| {
-            totals.serials += 1;
-            (row.held, row.id.serial) = (0, totals.serials);
-            row.lines.iter_mut().for_each(|(_, line)| line.grants.clear());
-            !row.is_unused()
-        });
-        drop(state);
-        self.wake_all();
-    }
-
+    /// Returns a number that orders waiters and leases by their start.
     pub(super) fn next_arrival(&self) -> u64 {
         self.arrivals.fetch_add(1, Ordering::Relaxed)
     }
 
-    pub(super) fn position(&self, key: KeyRef<'_>, limit: u32, arrival: u64) -> Position {
-        let alone = Position { is_first: true, is_next: true, has_grant: false, is_in_outage: false };
-        self.read(key, |row| row.and_then(|row| row.line(limit)).map_or(alone, |line| line.position(arrival)))
+    #[inline]
+    pub(super) fn expire_reservations(&self, now_ms: u64) {
+        self.reserved.expire(&self.rows, now_ms);
     }
 
-    /// Runs a function on a line and the number of waiters in all lines. It holds the lock, so it must neither wake nor
-    /// drop a waker, which may run any code.
-    pub(super) fn with_line<T>(&self, key: KeyRef<'_>, limit: u32, run: impl FnOnce(&mut Line, usize) -> T) -> T {
-        self.write(key, |Row { lines, .. }, totals| {
-            let index = lines.iter().position(|(own, _)| *own == limit);
-            let mut line = index.map(|index| lines.swap_remove(index).1).unwrap_or_default();
-            let (others, result) = (totals.waiters - line.len(), run(&mut line, totals.waiters));
-            totals.waiters = others + line.len();
-            lines.extend((line.len() > 0).then_some((limit, line)));
-            result
-        })
-    }
-
-    pub(super) fn wake_key(&self, key: KeyRef<'_>) {
-        self.read(key, |row| row.map(Row::front).unwrap_or_default()).into_iter().for_each(Waker::wake);
-    }
-
-    pub(super) fn wake_all(&self) {
-        let all: Vec<_> =
-            self.state.lock().rows.iter().flat_map(|row| &row.lines).flat_map(|(_, line)| line.wakers()).collect();
-        all.into_iter().for_each(Waker::wake);
-    }
-
-    pub(super) fn yield_until(&self, row: RowId, until_ms: u64) {
-        self.state.lock().yielded = (row.hash, until_ms);
-    }
-
-    pub(super) fn yields_until_ms(&self, key: KeyRef<'_>) -> u64 {
-        let (hash, until_ms) = self.state.lock().yielded;
-        if hash == self.hash(key) { until_ms } else { 0 }
-    }
-
-    /// Returns 128 random bits, which stay the same.
-    pub(super) fn secret(&self) -> [u64; 2] {
-        [1, 2].map(|word| self.seed.hash(&[word, word]))
-    }
-
-    pub(super) fn seed_pauses(&self, seed: u64) {
-        self.state.lock().random = Some(seed);
-    }
-
-    /// Returns a random time from 1 to `max_ms`. Forked processes can have the same seed, so `process` is mixed in.
-    pub(super) fn pause_ms(&self, max_ms: u64, process: u32) -> u64 {
-        let mut state = self.state.lock();
-        let random = state.random.get_or_insert_with(|| self.seed.hash(&[process.into(), 0]));
-        *random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        1 + (*random >> 33) % max_ms
+    /// Forgets all leases and reservations. Waiters stay.
+    pub(super) fn invalidate(&self) {
+        self.reserved.clear();
+        self.rows.invalidate();
     }
 }
 
@@ -252,6 +49,6 @@ impl Extension for Arc<Ledger> {
 #[cfg(feature = "std")]
 impl crate::sync::Sleepers for Ledger {
     fn wake_until(&self, _: u64) {
-        self.wake_all();
+        self.rows.wake_all();
     }
 }

@@ -1,9 +1,12 @@
 //! Since when the store has failed, as far as this process's attempts show.
 
-use super::acquire::LONG_OUTAGE_MS;
 use crate::driver::{Failure, Reply};
 use crate::sync::Lock;
 use core::ops::Range;
+
+/// How long an outage lasts before the fallback decides a waiting call: one that the store has not denied, and one that it has.
+pub(super) const SHORT_OUTAGE_MS: u64 = 2_000;
+pub(super) const LONG_OUTAGE_MS: u64 = 15_000;
 
 /// The steady times of the first and the last failure since a reply.
 #[derive(Default)]

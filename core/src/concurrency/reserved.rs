@@ -1,6 +1,6 @@
-//! The reservations of a limit in memory. Each counts in the ledger like a lease, until its release or expiry.
+//! The reservations of a limit in memory. Each counts in its key's row like a lease, until its release or expiry.
 
-use super::ledger::{Bound, Ledger, RowId};
+use super::rows::{Bound, RowId, Rows};
 use crate::decision::Kind;
 use crate::driver::LeaseId;
 use crate::key::KeyRef;
@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 
 #[derive(Default)]
 pub(super) struct Reserved {
-    /// Locked before the ledger's rows.
+    /// Locked before the rows.
     table: Lock<Table>,
     /// The first expiry, or 0 if there are no reservations. It is read without the lock.
     next_expiry_ms: AtomicU64,
@@ -36,6 +36,10 @@ impl Reserved {
         Some(self.next_expiry_ms.load(Ordering::Relaxed)).filter(|expires_ms| *expires_ms > 0)
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.next_expiry_ms().is_none()
+    }
+
     pub(super) fn has_unexpired(&self, now_ms: u64) -> bool {
         self.table.lock().by_expiry.last().is_some_and(|(expires_ms, _)| *expires_ms > now_ms)
     }
@@ -51,46 +55,51 @@ impl Reserved {
         self.next_expiry_ms.store(table.by_expiry.first().map_or(0, |(expires_ms, _)| *expires_ms), Ordering::Relaxed);
         result
     }
-}
 
-impl Ledger {
     /// Creates a reservation within the bound, or renews it. Returns the places that the key holds.
-    pub(super) fn reserve(&self, key: KeyRef<'_>, id: LeaseId, bound: Bound, expires_ms: u64) -> Result<u32, Kind> {
-        let held = self.reserved.update(|table| {
+    pub(super) fn reserve(
+        &self,
+        rows: &Rows,
+        key: KeyRef<'_>,
+        id: LeaseId,
+        bound: Bound,
+        expires_ms: u64,
+    ) -> Result<u32, Kind> {
+        let held = self.update(|table| {
             let (row, held) = match table.remove(id) {
-                Some(row) => (row, self.held(key)),
-                None => self.add(key, bound)?,
+                Some(row) => (row, rows.held(key)),
+                None => rows.add(key, bound)?,
             };
             table.by_id.insert(id, (row, expires_ms));
             table.by_expiry.insert((expires_ms, id));
             Ok(held)
         })?;
         // A waiter under a lower limit may have gone to sleep when there was no expiry to wait for.
-        self.wake_key(key);
+        rows.wake_key(key);
         Ok(held)
     }
 
-    pub(super) fn release_reservation(&self, id: LeaseId) {
-        if let Some(row) = self.reserved.update(|table| table.remove(id)) {
-            self.remove(row, None);
+    pub(super) fn release(&self, rows: &Rows, id: LeaseId) {
+        if let Some(row) = self.update(|table| table.remove(id)) {
+            rows.remove(row, None);
         }
     }
 
     #[inline]
-    pub(super) fn expire_reservations(&self, now_ms: u64) {
-        if self.reserved.next_expiry_ms().is_none_or(|expires_ms| now_ms < expires_ms) {
+    pub(super) fn expire(&self, rows: &Rows, now_ms: u64) {
+        if self.next_expiry_ms().is_none_or(|expires_ms| now_ms < expires_ms) {
             return;
         }
-        let mut rows = Vec::new();
-        self.reserved.update(|table| {
+        let mut expired = Vec::new();
+        self.update(|table| {
             while let Some(&(expires_ms, id)) = table.by_expiry.first()
                 && expires_ms <= now_ms
             {
-                rows.extend(table.remove(id));
+                expired.extend(table.remove(id));
             }
         });
-        for row in rows {
-            self.remove(row, None);
+        for row in expired {
+            rows.remove(row, None);
         }
     }
 }

@@ -1,8 +1,7 @@
 //! Taking a place without waiting for one.
 
-use super::Places;
-use super::admission::{AcquireResult, denied};
-use super::attempt::{Attempt, Outcome};
+use super::attempt::Attempt;
+use super::view::{AcquireResult, Outcome, View};
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::driver::{Call, Step, Work};
 use crate::key::{AsKey, KeyRef, OwnedKey};
@@ -15,7 +14,7 @@ use core::task::Waker;
 const REPEAT_AFTER_MS: u64 = 50;
 
 struct TryAcquire {
-    places: Arc<Places>,
+    view: Arc<View>,
     key: OwnedKey,
     phase: Phase,
     repeat: Repeat,
@@ -39,43 +38,34 @@ enum Repeat {
     Claimed,
 }
 
-impl Places {
-    /// Starts taking a place for a request in async middleware. It does not wait for one, but it may repeat a denied
-    /// check once: the client's previous response can have overtaken the release of its place.
-    pub fn acquire_for_request(self: &Arc<Self>, key: KeyRef<'_>) -> Call<AcquireResult> {
-        self.try_acquire(key, self.wide.is_remote() && self.has_real_peers())
+pub(super) fn try_acquire(view: &Arc<View>, key: KeyRef<'_>, may_repeat: bool) -> Call<AcquireResult> {
+    if let Some(result) = view.acquire_in_memory(key) {
+        return Call::done(result);
     }
-
-    pub(super) fn try_acquire(self: &Arc<Self>, key: KeyRef<'_>, may_repeat: bool) -> Call<AcquireResult> {
-        if let Some(result) = self.acquire_in_memory(key) {
-            return Call::done(result);
-        }
-        let mut call = TryAcquire {
-            places: Arc::clone(self),
-            key: OwnedKey::new(key),
-            phase: Phase::Paused { until_ms: 0 },
-            repeat: if may_repeat { Repeat::Possible } else { Repeat::No },
-        };
-        call.poll(Waker::noop()).map_or_else(|_| Call::running(call), Call::done)
-    }
+    Call::started(TryAcquire {
+        view: Arc::clone(view),
+        key: OwnedKey::new(key),
+        phase: Phase::Paused { until_ms: 0 },
+        repeat: if may_repeat { Repeat::Possible } else { Repeat::No },
+    })
 }
 
 impl TryAcquire {
     fn poll_attempt(&mut self, waker: &Waker) -> Result<Outcome, Step<AcquireResult>> {
-        let (places, key) = (&self.places, self.key.as_key());
+        let (view, key) = (&self.view, self.key.as_key());
         let until_ms = match &mut self.phase {
             Phase::Trying(attempt) => return attempt.poll(waker),
             Phase::Paused { until_ms } => *until_ms,
         };
-        if let left_ms @ 1.. = until_ms.saturating_sub(places.steady_ms()) {
+        if let left_ms @ 1.. = until_ms.saturating_sub(view.store().steady_ms()) {
             return Err(Step::Sleep(Some(left_ms)));
         }
         // A free place belongs to the calls that wait for it.
-        let position = places.ledger.position(key, places.limit, u64::MAX);
+        let position = view.ledger().rows.position(key, view.limit, u64::MAX);
         if !position.is_next && !position.is_in_outage {
-            return Ok(Outcome::Denied(denied(Kind::Denied, places.decision(DecidedBy::Store, places.now_ms()))));
+            return Ok(Outcome::Denied(view.denial(DecidedBy::Store, view.store().now_ms())));
         }
-        match places.attempt(key, None) {
+        match Attempt::start(view, key, None) {
             Ok(attempt) => self.phase = Phase::Trying(attempt),
             Err(outcome) => return Ok(outcome),
         }
@@ -86,7 +76,7 @@ impl TryAcquire {
     fn claim_repeat(&mut self, outcome: &Outcome) -> bool {
         let is_full = matches!(outcome, Outcome::Denied(Decision { kind: Kind::Denied, blocked: false, .. }));
         let may_repeat = is_full && self.repeat == Repeat::Possible && matches!(self.phase, Phase::Trying(_));
-        if may_repeat && self.places.ledger.claim_repeat(self.key.as_key(), self.places.limit) {
+        if may_repeat && self.view.ledger().rows.claim_repeat(self.key.as_key(), self.view.limit) {
             self.repeat = Repeat::Claimed;
             return true;
         }
@@ -96,25 +86,25 @@ impl TryAcquire {
 
 impl Work<AcquireResult> for TryAcquire {
     fn poll(&mut self, waker: &Waker) -> Result<AcquireResult, Step<AcquireResult>> {
-        if self.places.is_inherited() {
+        if self.view.store().is_inherited() {
             return Ok(Err(WaitError::Closed.into()));
         }
         let outcome = self.poll_attempt(waker)?;
         if self.claim_repeat(&outcome) {
-            self.phase = Phase::Paused { until_ms: self.places.steady_ms() + REPEAT_AFTER_MS };
+            self.phase = Phase::Paused { until_ms: self.view.store().steady_ms() + REPEAT_AFTER_MS };
             return Err(Step::Sleep(Some(REPEAT_AFTER_MS)));
         }
         let was_busy = outcome.was_busy();
-        Ok(self.places.count(self.places.decide(self.key.as_key(), u64::MAX, outcome), was_busy))
+        Ok(self.view.count(self.view.decide(self.key.as_key(), u64::MAX, outcome), was_busy))
     }
 }
 
 impl Drop for TryAcquire {
     fn drop(&mut self) {
-        if self.places.is_inherited() {
-            mem::forget(Arc::clone(&self.places));
+        if self.view.store().is_inherited() {
+            mem::forget(Arc::clone(&self.view));
         } else if self.repeat == Repeat::Claimed {
-            self.places.ledger.end_repeat(self.key.as_key());
+            self.view.ledger().rows.end_repeat(self.key.as_key());
         }
     }
 }

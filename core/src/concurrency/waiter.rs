@@ -1,10 +1,9 @@
 //! A waiting call's position in its line. Dropping it leaves the line.
 
-use super::Places;
-use super::attempt::Outcome;
 use super::grants::Grant;
 use super::lease::Lease;
 use super::line::Line;
+use super::view::{Outcome, View};
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::queue::error::WaitError;
 use alloc::sync::Arc;
@@ -13,7 +12,7 @@ use core::mem;
 use core::task::Waker;
 
 pub(super) struct Waiter {
-    pub(super) places: Arc<Places>,
+    pub(super) view: Arc<View>,
     key: OwnedKey,
     pub(super) arrival: u64,
     membership: Membership,
@@ -31,11 +30,11 @@ enum Membership {
 }
 
 impl Waiter {
-    pub(super) fn new(places: &Arc<Places>, key: KeyRef<'_>) -> Waiter {
+    pub(super) fn new(view: &Arc<View>, key: KeyRef<'_>) -> Waiter {
         Waiter {
-            places: Arc::clone(places),
+            view: Arc::clone(view),
             key: OwnedKey::new(key),
-            arrival: places.ledger.next_arrival(),
+            arrival: view.ledger().next_arrival(),
             membership: Membership::Outside,
             room: 0,
             was_denied: false,
@@ -48,14 +47,14 @@ impl Waiter {
 
     /// Joins the line, unless it is in it already.
     pub(super) fn join(&mut self) -> Result<(), WaitError> {
-        let max_waiters = self.places.wide.settings().max_waiters;
+        let max_waiters = self.view.store().wide.settings().max_waiters;
         if self.join_below(max_waiters as usize) { Ok(()) } else { Err(WaitError::TooManyWaiters { max_waiters }) }
     }
 
     fn join_below(&mut self, max_waiters: usize) -> bool {
         if self.membership == Membership::Outside {
             let join = |line: &mut Line, waiters| (waiters < max_waiters).then(|| line.join(self.arrival));
-            if self.places.ledger.with_line(self.key(), self.places.limit, join).is_none() {
+            if self.view.ledger().rows.with_line(self.key(), self.view.limit, join).is_none() {
                 return false;
             }
             self.membership = Membership::Joined;
@@ -77,12 +76,12 @@ impl Waiter {
     }
 
     pub(super) fn is_first(&self) -> bool {
-        self.places.ledger.position(self.key(), self.places.limit, self.arrival).is_first
+        self.view.ledger().rows.position(self.key(), self.view.limit, self.arrival).is_first
     }
 
     /// Returns whether it is this call's turn to ask the store.
     pub(super) fn may_try(&self, has_time: bool) -> bool {
-        let position = self.places.ledger.position(self.key(), self.places.limit, self.arrival);
+        let position = self.view.ledger().rows.position(self.key(), self.view.limit, self.arrival);
         (position.is_next || (position.is_in_outage && !has_time)) && !position.has_grant
     }
 
@@ -103,7 +102,7 @@ impl Waiter {
     pub(super) fn observe(&mut self, outcome: &Outcome) {
         self.room = if let Outcome::Granted(grant) = outcome { grant.decision.remaining } else { 0 };
         self.was_denied |= matches!(outcome, Outcome::Denied(_));
-        let (ledger, now_ms) = (&self.places.ledger, self.places.steady_ms());
+        let (ledger, now_ms) = (self.view.ledger(), self.view.store().steady_ms());
         let outage_began_ms = ledger.outage.began_ms().unwrap_or(now_ms);
         self.with_line(|line, _| match outcome {
             Outcome::NoStore => {}
@@ -121,8 +120,8 @@ impl Waiter {
 
     /// Returns for how long the store has failed. The line knows best, because other keys may be on servers that work.
     pub(super) fn outage_ms(&self) -> u64 {
-        let began_ms = self.with_line(|line, _| line.outage_began_ms).or(self.places.ledger.outage.began_ms());
-        began_ms.map_or(0, |began_ms| self.places.steady_ms().saturating_sub(began_ms))
+        let began_ms = self.with_line(|line, _| line.outage_began_ms).or(self.view.ledger().outage.began_ms());
+        began_ms.map_or(0, |began_ms| self.view.store().steady_ms().saturating_sub(began_ms))
     }
 
     /// Stops the waiters behind this one from trying.
@@ -145,9 +144,9 @@ impl Waiter {
     /// Turns a grant of the line into a lease, if this call is the first.
     pub(super) fn take_grant(&self) -> Option<Lease> {
         while let Some(grant) = self.with_line(Line::take_grant) {
-            if self.places.has_expired(grant.sent_ms, self.places.now_ms()) {
-                self.places.discard(self.key(), grant.receipt);
-            } else if let Ok(lease) = self.places.admit(self.key(), grant) {
+            if self.view.store().has_expired(grant.sent_ms, self.view.store().now_ms()) {
+                self.view.releaser().discard(self.key(), grant.receipt);
+            } else if let Ok(lease) = self.view.admit(self.key(), grant) {
                 return Some(lease);
             }
         }
@@ -155,7 +154,7 @@ impl Waiter {
     }
 
     fn with_line<T>(&self, run: impl FnOnce(&mut Line, u64) -> T) -> T {
-        self.places.ledger.with_line(self.key(), self.places.limit, |line, _| run(line, self.arrival))
+        self.view.ledger().rows.with_line(self.key(), self.view.limit, |line, _| run(line, self.arrival))
     }
 
     /// Changes the line, and wakes those at its front.
@@ -168,12 +167,12 @@ impl Waiter {
 
 impl Drop for Waiter {
     fn drop(&mut self) {
-        if self.places.is_inherited() {
-            mem::forget(Arc::clone(&self.places));
+        if self.view.store().is_inherited() {
+            mem::forget(Arc::clone(&self.view));
         } else if self.membership != Membership::Outside {
             let (unused, _waker) = self.advance_line(|line, arrival| line.leave(arrival, self.room));
             if let Some(grant) = unused {
-                self.places.discard(self.key(), grant.receipt);
+                self.view.releaser().discard(self.key(), grant.receipt);
             }
         }
     }

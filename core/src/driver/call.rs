@@ -70,6 +70,14 @@ impl<T: 'static> Call<T> {
         Call::boxed(Box::new(work))
     }
 
+    /// Polls the work once, so that its request is sent now. If that completes it, nothing is allocated.
+    pub(crate) fn started(mut work: impl Work<T> + 'static) -> Call<T> {
+        match work.poll(Waker::noop()) {
+            Ok(answer) => Call::done(answer),
+            Err(_) => Call::running(work),
+        }
+    }
+
     pub(super) fn boxed(work: Box<dyn Work<T>>) -> Call<T> {
         Call(State::Running(work))
     }
