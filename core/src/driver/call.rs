@@ -31,6 +31,9 @@ impl<T> Step<T> {
 }
 
 /// A call in progress. `poll` returns the result, or else what to do. It is not called again after the result.
+///
+/// A call with timers is a state machine, not an `async fn`. A future cannot say when to poll it again, and with an
+/// adapter for that, `ready` alone makes an edge worker 0.8 kB larger.
 pub(crate) trait Work<T>: Movable {
     fn poll(&mut self, waker: &Waker) -> Result<T, Step<T>>;
 
