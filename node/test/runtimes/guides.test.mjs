@@ -1,10 +1,13 @@
-// The recipes for plans and for parallel tests do what their guides say. The code is read from the pages.
+// The recipes for plans, pacing and parallel tests do what their guides say. The code is read from the pages.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
+import { transformSync } from "esbuild";
+import { ManualClock } from "ratelimit-rs";
 import { setClock } from "ratelimit-rs/testing";
 import { blocksOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
@@ -23,9 +26,10 @@ function codeOf(page, heading) {
 }
 
 /** Runs a section on `memory://`, where a test can set the clock, and returns one of its functions. */
-async function plansRecipe(heading, name) {
+async function loadRecipe(page, heading, name) {
   const file = join(folder, `${name}.mjs`);
-  writeFileSync(file, `${codeOf("plans.md", heading).replace(REDIS, "memory://")}export default ${name};`);
+  const { code } = transformSync(codeOf(page, heading).replace(REDIS, "memory://"), { loader: "ts" });
+  writeFileSync(file, `${code}export default ${name};`);
   return (await import(pathToFileURL(file))).default;
 }
 
@@ -48,7 +52,7 @@ for (const [timeZone, midnight, hours] of [
   ["Australia/Adelaide", "2027-04-03T13:30Z", 25],
 ]) {
   test(`a daily quota lasts for a day of ${hours} hours in ${timeZone}`, async (context) => {
-    const mayExport = await plansRecipe("Reset a quota at local midnight", "mayExport");
+    const mayExport = await loadRecipe("plans.md", "Reset a quota at local midnight", "mayExport");
     const exports = () => allowed(11, () => mayExport("ada", timeZone));
     freezeTime(context, midnight);
     assert.equal(await exports(), 10);
@@ -60,13 +64,34 @@ for (const [timeZone, midnight, hours] of [
 }
 
 test("the rate of a bucket follows the plan", async (context) => {
-  const mayCall = await plansRecipe("Give each plan its own bucket rate", "mayCall");
+  const mayCall = await loadRecipe("plans.md", "Give each plan its own bucket rate", "mayCall");
   const calls = (customer, plan, count = 601) => allowed(count, () => mayCall(customer, plan));
   freezeTime(context, "2027-01-01T00:00Z");
   assert.deepEqual([await calls("ada", "free"), await calls("bob", "paid")], [60, 600]);
   context.mock.timers.tick(1000);
   assert.deepEqual([await calls("ada", "free"), await calls("bob", "paid")], [1, 10]);
   assert.deepEqual([await calls("eve", "free", 30), await calls("eve", "paid")], [30, 300]);
+});
+
+test("jobs keep their distance after a stall", async (context) => {
+  const clock = new ManualClock(0);
+  context.after(setClock(clock));
+  const schedule = await loadRecipe("pacing.md", "Limit the rate and the calls in flight", "schedule");
+  let recover;
+  const recovered = new Promise((resolve) => (recover = resolve));
+  const startedMs = [];
+  const job = () => {
+    startedMs.push(clock.nowMs);
+    return recovered;
+  };
+  const jobs = Array.from({ length: 8 }, () => schedule(job));
+  while (clock.nowMs < 4000) {
+    if (clock.nowMs === 3000) recover();
+    await setImmediate();
+    clock.advance(100);
+  }
+  assert.deepEqual(startedMs, [0, 200, 400, 600, 800, 3000, 3200, 3400]);
+  await Promise.all(jobs);
 });
 
 test("parallel workers count and reset separately", async (context) => {

@@ -23,7 +23,7 @@ function kindOf(name, code) {
   if (name === "docs/guides/migrating-javascript.md") return "migration";
   if (code.includes('"cloudflare:workers"')) return "worker";
   if (/"\$app\/|"h3"/.test(code)) return "framework";
-  return /"ratelimit-rs\/(?!wasm|prometheus|opentelemetry)/.test(code) ? "web" : "plain";
+  return /"ratelimit-rs\/(?!wasm|concurrency|prometheus|opentelemetry)/.test(code) ? "web" : "plain";
 }
 
 /**
