@@ -84,6 +84,12 @@ export type Limit<R, C> = Policies | RequestLimiter | Concurrency | ((request: R
  * The limit that a function chooses for one request: policies, a limiter, an options object with `limit`, or middleware
  * returned by `rateLimit`. `null` means unlimited; so does `undefined`, with a warning.
  *
+ * - Strings for the same limit, such as `"5/day"` and `"5 per day"`, share their counters.
+ * - So do objects with the same limit and `lockoutMs`, unless each has its own `name`. In memory they get one limiter,
+ *   which takes `maxIdentities` and `clock` from the plan that is requested first.
+ * - An increment function does not receive the policy, so it is appended to the name of a plan that has none of its
+ *   own: under `name: "api"`, the plan `"3/day"` is counted as `api-fixed-3-day`.
+ *
  * @typeParam R - The framework's request, or its context in Koa and Hono.
  * @typeParam C - The second argument of callbacks, such as Express's response.
  */

@@ -49,6 +49,10 @@ class RateLimit(Attachable):
             limit. Each distinct policy string has separate counters; to keep usage across a plan change, return a view
             from `with_limits`.
 
+            Strings for the same limit, such as `"5/day"` and `"5 per day"`, share their counters. An increment function
+            does not receive the policy, so it is appended to the name of a plan that has none of its own: under
+            `name="api"`, the plan `"3/day"` is counted as `api-fixed-3-day`.
+
     Keyword Args:
         key (KeySource | Callable | list): Who is limited: `by_ip` (the default), `by_header(name)`, a function of the
             request, or a list of these.

@@ -18,6 +18,9 @@ use tower_layer::Layer;
 /// A request holds its place until the handler and the response body have ended or were dropped. A spawned task or an
 /// upgraded connection can outlive both, so it needs a [`Lease`](ratelimit_any::Lease) of its own.
 ///
+/// A client's next request can reach another server before the release has reached the store. With a network store, a
+/// denied check is therefore repeated once, after 50 ms. That does not cover a handler that is still working.
+///
 /// Each request takes one place and always releases it, so there is no cost and no refund:
 ///
 /// ```compile_fail,E0599
