@@ -10,8 +10,9 @@ use ratelimit_core::{Policy, Window};
 use sha1_smol::Sha1;
 
 /// The files of functions that only some policies need.
-const PARTS: [&str; 2] = [SLIDING_WINDOW, lua!("calendar")];
+const PARTS: [&[&str]; 2] = [&[SLIDING_WINDOW, REFUND_LOG], &[lua!("calendar")]];
 const SLIDING_WINDOW: &str = lua!("sliding_window");
+const REFUND_LOG: &str = lua!("refund_log");
 
 /// Returns the parts that policies need, one bit each.
 pub(crate) fn parts_of(policies: &[Policy]) -> usize {
@@ -63,9 +64,13 @@ impl Form {
     /// Returns the script with only these [parts](parts_of), because the server creates their functions at each call.
     pub(crate) fn source(&self, parts: usize) -> &Source {
         self.sources[parts].get_or_init(|| {
-            let used = PARTS.into_iter().enumerate().filter(|(bit, _)| parts >> bit & 1 == 1).map(|(_, text)| text);
-            let head = [self.shebang, lua!("struct"), self.encoding, lua!("begin")];
-            Source::new(head.into_iter().chain(used).chain([lua!("step")]).collect())
+            let mut text = [self.shebang, lua!("struct"), self.encoding, lua!("begin")].concat();
+            for (bit, files) in PARTS.iter().enumerate() {
+                if parts >> bit & 1 == 1 {
+                    text += &files.concat();
+                }
+            }
+            Source::new(text + lua!("step"))
         })
     }
 
@@ -73,7 +78,7 @@ impl Form {
     pub(crate) fn lease_source(&self) -> &Source {
         self.lease_source.get_or_init(|| {
             let head = [self.shebang, lua!("struct"), self.id_encoding, self.encoding, lua!("begin")];
-            let body = [SLIDING_WINDOW, lua!("lease_read"), SLIDING_WINDOW, lua!("lease")];
+            let body = [SLIDING_WINDOW, lua!("lease_read"), REFUND_LOG, lua!("lease")];
             Source::new([head.concat(), body.concat()].concat())
         })
     }

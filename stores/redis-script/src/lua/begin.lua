@@ -1,6 +1,6 @@
 -- One atomic operation on a shared limit: decides a call for each key, or refunds permits. The script is the
--- concatenation of struct.lua, an encoding such as binary.lua, this file, sliding_window.lua and calendar.lua if a policy needs
--- them, and step.lua.
+-- concatenation of struct.lua, an encoding such as binary.lua, this file, sliding_window.lua, refund_log.lua and
+-- calendar.lua if a policy needs them, and step.lua.
 --
 -- KEYS  one hash for each identity, all with the same policies. docs/internals/redis-keys.md describes its fields.
 -- ARGV  one string with these fields, and their sizes in bytes:
@@ -41,4 +41,4 @@ if operation ~= 't' then
 end
 
 -- Only defined if a policy needs them.
-local sliding_window, calendar_bounds
+local check_log, clamp_log, refund_log, calendar_bounds

@@ -11,7 +11,7 @@ repeat
   for index = 0, last_policy do
     --include policy.lua
     -- Like a fixed window in step.lua, most grants in a single log have no block to end and no expiry to move.
-    if own_field and last_policy + last_turn == 0 and operation == 't' and clock > 0 and clock < now_ms and not write
+    if own_value and last_policy + last_turn == 0 and operation == 't' and clock > 0 and clock < now_ms and not write
       and ends - old_ends <= ends % 4096 then
       call('HSET', key, 's', pack('>I7i7', now, 0), own_field, own_value)
       return write_answer(SHORT, 256 * left + 1, at - now, now)
@@ -29,7 +29,7 @@ repeat
       ends_at, old_ends_at = ends > ends_at and ends or ends_at, old_ends > old_ends_at and old_ends or old_ends_at
       new_row = new_row .. pack('>i7', new_state)
     end
-    if own_field then
+    if own_value then
       writes = (field or write) and { field = field, value = value, write = write, rest = writes } or writes
       field, value = own_field, own_value
     end

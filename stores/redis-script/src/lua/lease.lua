@@ -6,8 +6,8 @@ end
 
 -- After a release, a full server also accepts the writes of a renewal.
 local released = 0
-if gives_back and not (is_blocked and operation == 'P') then
-  released = sliding_window(call, pack, unpack_numbers, limit, window, 0, state, clock, now, 1, false, key, 0)
+if gives_back and given_ms > now - window and not (is_blocked and operation == 'P') then
+  released = refund_log(key, '0', state and call('HGET', key, '0') or '', given_ms, 1)
 end
 
 if operation == 'D' then
@@ -34,8 +34,8 @@ end
 
 -- A renewal is checked against a limit that no log reaches. A charge could merge the grants of other IDs.
 local most = released > 0 and 2 ^ 32 or limit
-local left, more_at, ends_at, old_ends_at, field, log, write_chunks =
-  check_log(call, pack, unpack_numbers, most, window, 0, state, clock, now, 1, true, key, 0)
+local left, more_at, log, write_chunks =
+  check_log(key, '0', state and call('HGET', key, '0') or '', most, window, clock, now, 1, true)
 if is_blocked or not left then
   local wait_ms = (left and now or more_at) - now_ms
   return write_answer(LONG, clock_flag + (is_blocked and 2 or 0), wait_ms, now, wait_ms)
@@ -47,11 +47,12 @@ end
 -- Each put sweeps one more bucket, and a lease's renewals take them in turn. So expired entries also leave a key that
 -- only a single lease keeps alive.
 local swept = (released > 0 and mark + 1 or now) % 64
-call('HSET', key, 's', pack('>I7i7', now, 0), field, log, bucket, entries .. id .. pack('>I7I1', now, swept))
+call('HSET', key, 's', pack('>I7i7', now, 0), '0', log, bucket, entries .. id .. pack('>I7I1', now, swept))
 if block then
   call('HSET', key, 'b', block)
 end
-if clock == 0 or ends_at - old_ends_at > ends_at % 4096 then
+local ends_at = now + window
+if clock == 0 or now - clock > ends_at % 4096 then
   --include expire.lua
 end
 local other, live, has_expired = read_bucket(swept)
@@ -64,6 +65,6 @@ end
 left = left - most + limit
 if left < 0 then
   -- There are more permits only when the use is below the limit again.
-  left, more_at = check_log(call, pack, unpack_numbers, limit, window, 0, 0, now, now, 0, false, key, 0)
+  left, more_at = check_log(key, '0', log, limit, window, now, now, 0, false)
 end
 return write_answer(SHORT, 256 * left + clock_flag + 1, more_at - now_ms, now)

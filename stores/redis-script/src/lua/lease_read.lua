@@ -1,11 +1,10 @@
 -- The script for one lease of one key: put (P), drop (D) or bury (B), as core's `LeaseAction` describes them. It is the
 -- concatenation of struct.lua, a file such as binary_id.lua and its encoding, begin.lua, sliding_window.lua, this file,
--- sliding_window.lua again, and lease.lua. The first copy defines a check, and the second a release.
+-- refund_log.lua and lease.lua.
 --
 -- IDs are spread over 64 fields, the buckets. Each has entries of 20 bytes, oldest first: the ID (12), a time (7), and 255
 -- for a tombstone, or else the bucket that the ID's last put has swept (1).
 
-local check_log = sliding_window
 --include read_time.lua
 local key, now, takes, row_bytes, try_call = keys[1], now_ms, operation ~= 'D', 14, redis.pcall
 local blocks, is_blocked, block, unclamped, clock, state

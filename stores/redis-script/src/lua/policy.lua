@@ -12,14 +12,27 @@ if last_policy > 0 then
   number, limit, window, refill = unpack_numbers('>I1I4I5I5', argument, 8 + 15 * index)
   state = row and unpack_numbers('>i7', row, 8 + 7 * index)
 end
--- A log also has a field and its value to store. If that is not all, a function writes the rest.
-local left, at, new_state, ends, old_ends, own_field, own_value, write
+-- A log is the value of `own_field`. A grant has to store `own_value` there, and to call `write` if it is set.
+local left, at, new_state, ends, old_ends, own_field, log, own_value, write
 if number == 1 then
   --include fixed_window.lua
 elseif number == 2 then
   --include token_bucket.lua
 else
-  new_state = 0
-  left, at, ends, old_ends, own_field, own_value, write = sliding_window(
-    call, pack, unpack_numbers, limit, window, refill, state, clock, now, cost, may_deny, key, index, unclamped, takes)
+  new_state, own_field = 0, index == 0 and '0' or string.char(48 + index)
+  log = state and call('HGET', key, own_field) or ''
+  if gives_back then
+    local granted_at = refill > 0 and given_ms - given_ms % refill or given_ms
+    left = granted_at > now - window and refund_log(key, own_field, log, granted_at, cost) or 0
+  else
+    local clock, now = clock, now
+    if refill > 0 then
+      clock, now = clock - clock % refill, now - now % refill
+    end
+    if unclamped then
+      log = clamp_log(key, own_field, log, unclamped - window, now, takes)
+    end
+    left, at, own_value, write = check_log(key, own_field, log, limit, window, clock, now, cost, may_deny)
+    ends, old_ends = now + window, clock + window
+  end
 end

@@ -53,8 +53,8 @@ for turn = first_turn, last_turn do
       used = math.min(math.ceil((limit * window - new_state) / window), 2 ^ 32 - 1)
     elseif left == 0 then
       -- No log reaches this limit, so what is left of it shows the whole sum.
-      used = 2 ^ 32 - sliding_window(
-        call, pack, unpack_numbers, 2 ^ 32, window, refill, state, clock, now, 0, false, key, index, unclamped)
+      local step_start = ends - window
+      used = 2 ^ 32 - check_log(key, own_field, log, 2 ^ 32, window, clock, step_start, 0, false)
     end
     local reset_after = (number == 1 or limit > 0) and at > now_ms and at - now_ms or 0
     local flags = (is_blocked and 3 or 1) + clock_flag + (row and 0 or 128)
