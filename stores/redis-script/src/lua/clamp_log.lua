@@ -1,5 +1,6 @@
 -- Repairs a log after the key's clock was moved back: the grants from `now` on become one grant at `now`. Those up to the
 -- time `over` have expired by the wrong clock, and stay so. Returns the new value of `field`, and stores it if the call `takes`.
+-- A part of read_key.lua, so that only a call that finds a wrong clock creates the function.
 function clamp_log(key, field, log, over, now, takes)
   --include read_log.lua
   local chunk, index = first, skip

@@ -25,6 +25,7 @@ if now_ms <= clock then
       clock_flag = 8
       if 2 * unpack_numbers('>I7', argument, #argument - 13) < now_ms + clock then
         clock_flag, unclamped, clock = 4, clock, ends_block and now_ms + 31622400000 or now_ms
+        --include clamp_log.lua
         if takes then
           local ends_at, now, cost, may_deny = clock, clock, 0, false
           for index = 0, last_policy do

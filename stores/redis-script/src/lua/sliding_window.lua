@@ -10,10 +10,10 @@
 --
 -- These sizes have no names, because the server would allocate each name that a function uses at every call. For the same
 -- reason the steps are included files instead of functions, and `redis.call` is spelled out.
+--
+-- This file has the check. policy.lua calls it, and also the functions of refund_log.lua and clamp_log.lua.
 
 if not gives_back then
-  --include clamp_log.lua
-
   -- Decides a call for one policy. `log` is the value of its `field`, or empty.
   -- Returns `left` and `at`, as policy.lua describes them. If the call takes permits, it also returns what the caller has
   -- to store: the new value of the field, and a function that writes other chunks if any have changed.
