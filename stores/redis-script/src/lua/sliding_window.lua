@@ -14,13 +14,16 @@
 -- This file has the check. policy.lua calls it, and also the functions of refund_log.lua and clamp_log.lua.
 
 if not gives_back then
-  -- Decides a call for one policy. `log` is the value of its `field`, or empty.
+  -- Decides a call for one policy. `log` is the value of its `field`, or empty. `clock` is the time of the key's last
+  -- allowed call or the end of its block. `may_deny` is false for a charge.
   -- Returns `left` and `at`, as policy.lua describes them. If the call takes permits, it also returns what the caller has
   -- to store: the new value of the field, and a function that writes other chunks if any have changed.
   function check_log(key, field, log, limit, window, clock, now, cost, may_deny)
+    -- Unpack the header into `sum`, `first`, `last` and `skip`. `oldest` is the time of the first grant in `log`.
     --include read_log.lua
 
-    -- Skip the expired grants. There are none if `oldest` is the first grant of the whole log and still counts.
+    -- Skip the expired grants, so that `chunk`, `index`, `sum` and `oldest` describe those that count.
+    -- There are none to skip if `oldest` is the first grant of the whole log and still counts.
     local chunk, index, over = first, skip, now - window
     if first < last or skip > 0 or not oldest or oldest <= over then
       --include skip_grants.lua
