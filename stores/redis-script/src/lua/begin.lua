@@ -24,21 +24,21 @@ local call = redis.call
 local operation, times, has_time, asked, number, limit, window, refill = unpack_numbers('>c1I1I1I4I1I4I5I5', argument)
 local last_policy, first_turn, gives_back, given_ms, overwrite = (#argument - 36) / 15, 0, nil, nil, nil
 if operation ~= 't' then
-  gives_back = operation == 'r' or operation == 'l'
-  if gives_back or operation == 'b' then
+  gives_back = operation == 'r' or operation == 'l' or operation == 'D' or operation == 'B'
+  if operation == 'r' or operation == 'l' or operation == 'b' then
     first_turn, given_ms = gives_back and 0 or -#keys, unpack_numbers('>I7', argument, #argument - 6)
   end
 
   -- `HSET` for a write that takes permits back, which has to work at `maxmemory` because denials do. A full server rejects
   -- `HSET` only as a script's first write, and deleting a missing field counts as one. It then accepts all further writes,
   -- so a call that can add a key or a place must not get here. Any other error is raised by the second attempt.
-  function overwrite(key, field, value)
-    if type(redis.pcall('HSET', key, field, value)) == 'table' then
+  function overwrite(key, ...)
+    if type(redis.pcall('HSET', key, ...)) == 'table' then
       redis.call('HDEL', key, '')
-      redis.call('HSET', key, field, value)
+      redis.call('HSET', key, ...)
     end
   end
 end
 
--- Only defined if a policy needs them.
+-- Only defined if the call needs them.
 local check_log, clamp_log, refund_log, calendar_bounds

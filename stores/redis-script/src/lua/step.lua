@@ -38,6 +38,9 @@ for turn = first_turn, last_turn do
     if row then
       for index = 0, last_policy do
         --include policy.lua
+        if own_value then
+          overwrite(key, own_field, own_value)
+        end
         most, new_row = math.max(most, left), new_row .. pack('>i7', new_state)
       end
       overwrite(key, 's', new_row)
