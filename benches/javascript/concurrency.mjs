@@ -42,6 +42,8 @@ for (const [beside, limiter] of [
 
 const admin = new Redis(store);
 const serverInfo = async (name) => Number(new RegExp(`${name}:(\\d+)`).exec(await admin.info())[1]);
+const pid = await serverInfo("process_id");
+const serverCpu = () => Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[0]) / 1e9;
 
 /** Returns the mean number of round trips of a sequential call. Redis reads its socket once for each. */
 async function roundTrips(call) {
@@ -74,6 +76,11 @@ for (const [what, calls, inFlight] of [
     assert.equal(Math.round(ourTrips * 10) / 10, 2);
   }
   await compare(what, "redis-semaphore", TURNS, () => [ours, theirs].map((call) => side(call, calls, inFlight)));
+  if (inFlight === 1) {
+    await compare("Redis server CPU time", "redis-semaphore", TURNS, () =>
+      [ours, theirs].map((call) => side(call, 500, 1, serverCpu)),
+    );
+  }
   client.disconnect();
 }
 
@@ -81,8 +88,6 @@ for (const [what, calls, inFlight] of [
 const held = [];
 
 await compare("Redis server CPU time, 900 holders", "5 holders", TURNS, async () => {
-  const pid = await serverInfo("process_id");
-  const serverCpu = () => Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[0]) / 1e9;
   // The leases are long, so that no renewal adds to the time.
   const jobs = concurrency(1000, { name: "bench", store, onStoreError: "deny", leaseMs: 3_600_000 });
   const sides = [];
