@@ -32,10 +32,10 @@ if operation ~= 't' then
   -- `HSET` for a write that takes permits back, which has to work at `maxmemory` because denials do. A full server rejects
   -- `HSET` only as a script's first write, and deleting a missing field counts as one. It then accepts all further writes,
   -- so a call that can add a key or a place must not get here. Any other error is raised by the second attempt.
-  function overwrite(key, ...)
-    if type(redis.pcall('HSET', key, ...)) == 'table' then
+  function overwrite(key, field, value)
+    if type(redis.pcall('HSET', key, field, value)) == 'table' then
       redis.call('HDEL', key, '')
-      redis.call('HSET', key, ...)
+      redis.call('HSET', key, field, value)
     end
   end
 end

@@ -1,5 +1,5 @@
 -- Sets `expires_at` to when the log will count at most `most` permits. A part of sliding_window.lua. It advances a copy of
--- the position that skip_grants.lua describes.
+-- the position that skip_grants.lua describes, so it has to be included in a block of its own.
 local chunk, index, sum, expires_at = chunk, index, sum, now + window
 while sum > most and chunk <= last do
   --include read_chunk.lua

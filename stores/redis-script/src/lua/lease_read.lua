@@ -13,8 +13,24 @@ local blocks, is_blocked, block, unclamped, clock, state
 -- The times of live entries. A later one was written under a wrong clock.
 local earliest, latest = now_ms - window + 1, now + 60000
 
-local bucket_number = string.byte(id) % 64
---include read_bucket.lua
+-- Returns a bucket's field, its entries from the first live one on, and whether there were others. An unrecognized value
+-- counts as empty.
+local function read_bucket(number)
+  local field = string.char(105, 48 + number)
+  local value = try_call('HGET', key, field)
+  if not value or value.err or #value % 20 > 0 then
+    return field, '', value
+  end
+  for from = 1, #value, 20 do
+    local time = unpack_numbers('>I7', value, from + 12)
+    if time >= earliest and time <= latest then
+      return field, from > 1 and string.sub(value, from) or value, from > 1
+    end
+  end
+  return field, '', true
+end
+
+local bucket, entries = read_bucket(string.byte(id) % 64)
 local found, mark = string.find(entries, id, 1, true), nil
 while found and found % 20 ~= 1 do
   found = string.find(entries, id, found + 1, true)

@@ -12,7 +12,7 @@ if last_policy > 0 then
   number, limit, window, refill = unpack_numbers('>I1I4I5I5', argument, 8 + 15 * index)
   state = row and unpack_numbers('>i7', row, 8 + 7 * index)
 end
--- A log is the value of `own_field`. A grant or a refund has to store `own_value` there and call `write`, if they are set.
+-- A log is the value of `own_field`. A grant has to store `own_value` there, and to call `write` if it is set.
 local left, at, new_state, ends, old_ends, own_field, log, own_value, write
 if number == 1 then
   --include fixed_window.lua
@@ -23,10 +23,7 @@ else
   log = state and call('HGET', key, own_field) or ''
   if gives_back then
     local granted_at = refill > 0 and given_ms - given_ms % refill or given_ms
-    left = 0
-    if granted_at > now - window then
-      left, own_value = refund_log(key, own_field, log, granted_at, cost)
-    end
+    left = granted_at > now - window and refund_log(key, own_field, log, granted_at, cost) or 0
   else
     local clock, now = clock, now
     if refill > 0 then

@@ -1,8 +1,7 @@
 -- Refunds or releases permits in a log, whose layout sliding_window.lua describes.
 
 if gives_back then
-  -- Takes up to `cost` permits off the unexpired grant at `granted_at`. Returns how many and, if there is such a grant,
-  -- the new value of `field`, which the caller has to store. Earlier chunks are written at once.
+  -- Takes up to `cost` permits off the unexpired grant at `granted_at`, and returns how many.
   function refund_log(key, field, log, granted_at, cost)
     --include read_log.lua
     local newest, chunk, value = string.sub(log, 15), last, nil
@@ -29,7 +28,8 @@ if gives_back then
           newest = string.sub(redis.call('HGET', key, name) or '', 6)
           redis.call('HDEL', key, name)
         end
-        return back, pack('>I5I4I4I1', sum - back, first, last, skip) .. newest
+        overwrite(key, field, pack('>I5I4I4I1', sum - back, first, last, skip) .. newest)
+        return back
       end
     end
     return 0

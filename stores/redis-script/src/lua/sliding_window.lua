@@ -65,6 +65,7 @@ if not gives_back then
     if cost == 0 then
       return left, more_at
     end
+    -- Add the grant, which sets `log` and `write_chunks`.
     --include append_grant.lua
     return left, more_at, log, write_chunks
   end

@@ -38,9 +38,6 @@ for turn = first_turn, last_turn do
     if row then
       for index = 0, last_policy do
         --include policy.lua
-        if own_value then
-          overwrite(key, own_field, own_value)
-        end
         most, new_row = math.max(most, left), new_row .. pack('>i7', new_state)
       end
       overwrite(key, 's', new_row)
@@ -55,7 +52,8 @@ for turn = first_turn, last_turn do
     elseif number == 2 then
       used = math.min(math.ceil((limit * window - new_state) / window), 2 ^ 32 - 1)
     elseif left == 0 then
-      -- No log reaches this limit, so what is left of it shows the whole sum.
+      -- No log reaches this limit, so what is left of it shows the whole sum. A cost of 0 writes nothing, so the
+      -- clock need not be rounded to a step.
       local step_start = ends - window
       used = 2 ^ 32 - check_log(key, own_field, log, 2 ^ 32, window, clock, step_start, 0, false)
     end
