@@ -3,6 +3,9 @@
 //! A lease is a grant in a sliding window of `lease_ms`, so those of a crashed process expire. The limit is a view of one
 //! wide limiter, so changing it keeps the leases.
 //!
+//! An attempt gets the grant, and the lease then also counts in this process's ledger. A renewer repeats the grant every
+//! third of `lease_ms`. A release wakes the key's waiters, and is resent until the store confirms it or the grant expires.
+//!
 //! Each file imports only from those that follow it in this list:
 //!
 //! 1. `places` is the interface. It starts the calls `acquire`, `try_acquire` and `reservation`.

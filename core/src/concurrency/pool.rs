@@ -8,6 +8,7 @@ use alloc::sync::Arc;
 
 pub(super) struct Pool {
     pub(super) store: Arc<Store>,
+    /// Unlike the rest, it is also shared with other pools of this process that have the same name and store.
     pub(super) ledger: Arc<Ledger>,
     pub(super) schedule: Arc<Schedule>,
     pub(super) releaser: Releaser,

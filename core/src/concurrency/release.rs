@@ -18,7 +18,7 @@ const PER_REPLY: usize = 32;
 
 pub(super) struct Releaser {
     store: Arc<Store>,
-    /// The limit's schedule.
+    /// The pool's schedule.
     schedule: Arc<Schedule>,
     next_number: AtomicU64,
 }
@@ -30,6 +30,7 @@ impl Releaser {
 
     /// Starts freeing a grant. Dropping the call does not cancel that. `schedule` is that of the lease, if there was one.
     pub(super) fn release(&self, key: KeyRef<'_>, receipt: Receipt, schedule: Option<&Arc<Schedule>>) -> Call<()> {
+        // The store's background task resends only from the pool's schedule. Without one, the lease's renewer resends.
         let schedule = match schedule {
             Some(schedule) if !self.store.has_timers() => schedule,
             _ => &self.schedule,

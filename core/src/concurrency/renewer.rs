@@ -127,6 +127,7 @@ impl Renewer {
         let has_releases = !pool.store.has_timers() && !schedule.releases.is_empty();
         let is_idle = next_ms.is_none() && in_flight.is_empty() && !has_releases && resend_ms.is_none();
         if is_idle && steady_ms >= self.stays_until_ms {
+            // The caller still has this waker, so dropping the copy under the lock frees nothing.
             group.waker = None;
             self.has_ended = true;
             return Ok(());

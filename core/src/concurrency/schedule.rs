@@ -1,6 +1,6 @@
 //! The leases that wait for their next renewal, and their releases that wait for the store.
 //!
-//! A limit has one schedule. In an edge worker each lease has its own, because timers end with their request.
+//! A pool has one schedule. In an edge worker each lease has its own, because timers end with their request.
 
 use super::grants::Receipt;
 use super::groups::Groups;

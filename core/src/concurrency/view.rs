@@ -1,5 +1,5 @@
-//! The leases of a pool under one limit. It turns the outcome of an attempt into a lease or a denial, and decides if the
-//! store has failed.
+//! The leases of a pool under one limit. It turns the outcome of an attempt into a lease or a denial, and applies the
+//! fallback after a failure.
 
 use super::grants::{Grant, Grants};
 use super::lease::Lease;

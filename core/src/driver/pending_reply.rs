@@ -25,10 +25,10 @@ pub(super) struct PendingReply {
 }
 
 impl PendingReply {
-    pub(super) fn new(request: &InFlight, sent: Sent, began_ms: u64, mut ends_ms: u64) -> PendingReply {
-        let mut deadline_ms = request.supervisor.settings.deadline_ms;
+    pub(super) fn new(in_flight: &InFlight, sent: Sent, began_ms: u64, mut ends_ms: u64) -> PendingReply {
+        let mut deadline_ms = in_flight.supervisor.settings.deadline_ms;
         // Clearing many keys takes longer than a decision. On a connection it has no timer at all: see `poll`.
-        if matches!(request.operation, Operation::Clear) && !has_connections(request) {
+        if matches!(in_flight.operation, Operation::Clear) && !has_connections(in_flight) {
             deadline_ms = deadline_ms.max(LATE_MS);
             ends_ms = began_ms + deadline_ms;
         }
@@ -42,23 +42,23 @@ impl PendingReply {
         }
     }
 
-    pub(super) fn poll(&mut self, request: &InFlight, waker: &Waker) -> Step<StoreResult> {
+    pub(super) fn poll(&mut self, in_flight: &InFlight, waker: &Waker) -> Step<StoreResult> {
         // The time is read first, so a reply that has arrived by then wins over the deadline.
-        let now_ms = request.supervisor.steady_ms();
+        let now_ms = in_flight.supervisor.steady_ms();
         let mut store_timer_ms = None;
         match self.poll_store(waker) {
             Step::Sleep(wait_ms) => store_timer_ms = wait_ms,
             Step::Done(result) => {
-                if let Some(result) = self.on_result(request, result, now_ms) {
+                if let Some(result) = self.on_result(in_flight, result, now_ms) {
                     return Step::Done(result);
                 }
             }
         }
-        if matches!(request.operation, Operation::Clear) && self.is_sure_to_end(request) {
+        if matches!(in_flight.operation, Operation::Clear) && self.is_sure_to_end(in_flight) {
             return Step::Sleep(None);
         }
         if self.left_ms(now_ms) == 0
-            && let Some(failure) = self.on_timeout(request, now_ms)
+            && let Some(failure) = self.on_timeout(in_flight, now_ms)
         {
             return Step::Done(Err(failure));
         }
@@ -75,46 +75,43 @@ impl PendingReply {
     }
 
     /// Records the store's result. Returns the caller's, or `None` if that has to wait for the deadline.
-    fn on_result(&mut self, request: &InFlight, result: StoreResult, now_ms: u64) -> Option<StoreResult> {
+    fn on_result(&mut self, in_flight: &InFlight, result: StoreResult, now_ms: u64) -> Option<StoreResult> {
         self.sent = None;
         if let Err(failure) = &result {
             self.may_have_run = failure.may_have_run();
         }
-        request.breaker.observe(&result, now_ms);
-        request.observe_load(&result, self.has_missed_deadline, now_ms);
+        in_flight.breaker.observe(&result, now_ms);
+        in_flight.observe_load(&result, self.has_missed_deadline, now_ms);
         // If the caller polls after its deadline, it was stalled, and the delay says nothing about the store.
         if result.is_ok() && !self.is_past_deadline(now_ms) {
-            request.breaker.measure(self.deadline_ms, now_ms);
+            in_flight.breaker.measure(self.deadline_ms, now_ms);
         }
         match result {
             // The request was never sent. A store with connections shows at the deadline whether its server was to
             // blame. For any other store, only this process was.
-            Err(Failure::Silence(_)) if has_connections(request) => None,
+            Err(Failure::Silence(_)) if has_connections(in_flight) => None,
             Err(Failure::Silence(cause)) => Some(Err(Failure::Busy(cause))),
             result => Some(result),
         }
     }
 
     /// Records a timeout. Returns the caller's failure, or `None` if it goes on waiting for the same reply.
-    fn on_timeout(&mut self, request: &InFlight, now_ms: u64) -> Option<Failure> {
-        let (breaker, deadline_ms) = (&request.breaker, self.deadline_ms);
+    fn on_timeout(&mut self, in_flight: &InFlight, now_ms: u64) -> Option<Failure> {
+        let (breaker, deadline_ms) = (&in_flight.breaker, self.deadline_ms);
         let contention = if let Some(Sent::Queued(queued)) = &self.sent { queued.contention() } else { None };
-        match self.describe_timeout(request, contention.is_some(), now_ms).meaning() {
+        match self.describe_timeout(in_flight, contention.is_some(), now_ms).meaning() {
+            // No time is left, so the caller runs the function and polls again at once.
             Meaning::NotStarted => None,
-            Meaning::Contended => {
-                let failure = contention?;
-                breaker.observe(&Err(failure.clone()), now_ms);
-                Some(failure)
-            }
+            Meaning::Contended => contention.inspect(|failure| breaker.observe(&Err(failure.clone()), now_ms)),
             Meaning::CallerOutOfTime => Some(breaker.explain_early_end(deadline_ms, now_ms, TIMED_OUT)),
             Meaning::PresumedSlow => {
-                self.record_missed_deadline(request, now_ms);
+                self.record_missed_deadline(in_flight, now_ms);
                 Some(breaker.assume_slow(deadline_ms, now_ms))
             }
             Meaning::MissedDeadline { waits_if_busy } => {
-                self.record_missed_deadline(request, now_ms);
+                self.record_missed_deadline(in_flight, now_ms);
                 let failure = breaker.timed_out(self.began_ms, deadline_ms, now_ms);
-                if waits_if_busy && matches!(failure, Failure::Busy(_)) {
+                if waits_if_busy && failure.is_busy() {
                     self.began_ms = now_ms;
                     return None;
                 }
@@ -123,34 +120,34 @@ impl PendingReply {
         }
     }
 
-    fn describe_timeout(&self, request: &InFlight, is_contended: bool, now_ms: u64) -> Timeout {
-        let executor = request.supervisor.backend.executor();
+    fn describe_timeout(&self, in_flight: &InFlight, is_contended: bool, now_ms: u64) -> Timeout {
+        let executor = in_flight.supervisor.backend.executor();
         #[cfg(feature = "std")]
         let (needs_caller, needs_thread) = (executor.waits_for_caller(), executor.is_function_idle());
         #[cfg(not(feature = "std"))]
         let (needs_caller, needs_thread) = (false, false);
-        let is_store_slow = self.sent.is_some() && request.breaker.expects_late_reply(self.deadline_ms, now_ms);
-        let is_cancelled = matches!(request.mode, Mode::Waiting { .. }) && request.supervisor.is_closed();
+        let is_store_slow = self.sent.is_some() && in_flight.breaker.expects_late_reply(self.deadline_ms, now_ms);
+        let is_cancelled = matches!(in_flight.mode, Mode::Waiting { .. }) && in_flight.supervisor.is_closed();
         Timeout {
             needs_caller,
             is_contended,
             is_past_deadline: self.is_past_deadline(now_ms),
             lacks_evidence: executor.loses_late_replies() || needs_thread,
-            expects_reply: self.is_sure_to_end(request) || is_store_slow,
+            expects_reply: self.is_sure_to_end(in_flight) || is_store_slow,
             caller_can_wait: now_ms < self.ends_ms && !is_cancelled,
         }
     }
 
-    fn record_missed_deadline(&mut self, request: &InFlight, now_ms: u64) {
+    fn record_missed_deadline(&mut self, in_flight: &InFlight, now_ms: u64) {
         self.has_missed_deadline = true;
-        if let Some(position) = &request.position {
-            request.breaker.health.load.timed_out(position, now_ms);
+        if let Some(position) = &in_flight.position {
+            in_flight.breaker.health.load.timed_out(position, now_ms);
         }
     }
 
     /// A store with connections ends each request at some time, if only by closing the connection.
-    fn is_sure_to_end(&self, request: &InFlight) -> bool {
-        self.sent.is_some() && has_connections(request)
+    fn is_sure_to_end(&self, in_flight: &InFlight) -> bool {
+        self.sent.is_some() && has_connections(in_flight)
     }
 
     fn is_past_deadline(&self, now_ms: u64) -> bool {
@@ -163,6 +160,6 @@ impl PendingReply {
     }
 }
 
-fn has_connections(request: &InFlight) -> bool {
-    request.supervisor.profile.transport.has_connections()
+fn has_connections(in_flight: &InFlight) -> bool {
+    in_flight.supervisor.profile.transport.has_connections()
 }
