@@ -6,6 +6,15 @@
 //! When a charge would grow the log to `limit` + 66 grants or more, the oldest two in the same 64th of the window merge
 //! and take the later time. `limit` is that of the view that charges. Its newest `limit` grants never merge, so its
 //! decisions stay exact unless those are refunded. No check, charge or block increases `remaining` in any view.
+//!
+//! Merging bounds the log, because `charge` and `settle` record a cost even above the limit. A caller can observe it in
+//! two ways:
+//!
+//! - In a view with a higher limit, a merged permit can return up to a 64th of the window late. It never returns early.
+//! - A decision whose grant was merged can no longer be refunded or settled to a lower cost, so its permits count until
+//!   they expire.
+//!
+//! To make both rare, charge through the view with the highest limit, whose log has the most room.
 
 use super::grants::{Grant, GrantList, Grants};
 use super::{Algorithm, Back, CallInput, Denial, Remaining, Saved, Used, narrow, unlikely};

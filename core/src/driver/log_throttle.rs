@@ -2,6 +2,8 @@
 //! A user's callback gets every warning.
 //!
 //! It reads the text of a warning, because only the last step of a binding knows whether a callback is set.
+//! Stores without a URL look alike in that text, so all of a user's own Redis clients share one line, as do all swap
+//! stores and all increment functions.
 
 use super::settings::OnFailure;
 use super::warnings::{BUSY, FAILED, RECOVERED, REPEAT_MS, SUBJECT};

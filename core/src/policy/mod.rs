@@ -96,6 +96,16 @@ impl Policy {
     /// Numbers within the bounds of [`TokenBucket`](Policy::TokenBucket) are kept as they are. Otherwise the bucket
     /// gets the greatest valid fraction that is not above its rate, in lowest terms, so the period need not be whole
     /// milliseconds. If that is more than one part in a million too slow, the policy stays invalid.
+    /// Its error then names the numbers as they were given. The capacity is never changed.
+    ///
+    /// | given | in effect | difference |
+    /// |---|---|---|
+    /// | `bucket 500000000/day` | `bucket 500000000 + 625/108ms` | none |
+    /// | `bucket 4294967295/366d` | `bucket 4294967295 + 28321/208518ms` | less than one part in a billion slower |
+    ///
+    /// The form in effect is what the limiter reports, and what enters the storage key. Processes that share a limit
+    /// should therefore use the same policy string. `Duration::from_secs(1) / 3` is 333,333,333 ns, so one permit in
+    /// that period is a different policy from 3 per second, with separate counters.
     ///
     /// A bucket allows at most `capacity` permits in a millisecond, so a high rate needs a capacity to match.
     ///
