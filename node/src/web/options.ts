@@ -72,6 +72,8 @@ export interface RequestLimiter {
  *   chunks of a stream are never delayed.
  * - The last byte does not wait if the handler is known to be still running. Outside Hono and `fetch` handlers, it also
  *   does not wait if more than 1 MiB is left to send. The request then holds its place during the download.
+ * - With a network store, a denied check is repeated once, after 50 ms. That covers a release in flight, but not a
+ *   handler that is still working.
  * - In Hono and `fetch` handlers, a body that nobody reads frees its place after 5 seconds, and a WebSocket frees it
  *   after its handshake. Bodies are sent as streams there, so the server adds no `Content-Length`.
  *

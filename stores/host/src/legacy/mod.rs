@@ -1,4 +1,4 @@
-//! Released types that `Handle` has superseded. They keep working, but new code does not use them.
+//! Released types that `Handle` has superseded. They keep working, but other code only converts from them.
 
 mod any;
 mod limiter;

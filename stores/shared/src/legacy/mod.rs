@@ -1,4 +1,4 @@
-//! Released types that `Handle` and the driver have superseded. They keep working, but new code does not use them.
+//! Released types that `Handle` and the driver have superseded. They keep working, but other code only converts from them.
 
 mod fallback;
 #[cfg(feature = "network")]
