@@ -82,13 +82,13 @@ impl PolicyExplanation {
             "sustained",
             &format!("{} every {}{}", counted(self.sustained, "permit"), self.cycle(), self.per_second()),
         )?;
-        if let Some(warning) = &self.warning {
-            line(f, "warning", warning)?;
-        }
+        // The warning about debt would only send the reader here.
         if let Some(debt) = &self.debt {
             line(f, "room for debt", &format!("{}; a charge beyond that is forgotten", counted(debt.room, "permit")))?;
             line(f, "remedy", &format!("\"{}\" has room for its whole capacity", debt.nearby_policy))?;
-            line(f, "", &format!("It has {}. Its counters start at zero.", debt.difference))?;
+            line(f, "", &format!("It has {}. Switching gives every key a full bucket.", debt.difference))?;
+        } else if let Some(warning) = &self.warning {
+            line(f, "warning", warning)?;
         }
         line(f, "worst case", &self.worst_case(&length))?;
         line(f, "empty to full", &self.empty_to_full())?;

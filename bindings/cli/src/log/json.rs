@@ -1,6 +1,6 @@
 //! JSON lines: one object a line. The names of many servers, proxies and clouds are known.
 
-use super::forwarded::{Candidate, Origin, Proxies};
+use super::forwarded::{Candidate, Origin, Proxies, is_private};
 use super::members::{Members, Names, member, members, resolve, scalar, text_of, trim_array, values};
 use super::names::{self, CLOUDFRONT_MS, IPS, STARTS, TIMES};
 use super::request::Part;
@@ -136,11 +136,17 @@ impl JsonReader {
     }
 
     /// Traefik logs the `X-Forwarded-For` of a trusted peer as `ClientHost`. Without one, that is the peer's address.
-    fn traefik_header<'a>(&'a self, found: &'a [Option<&'a RawValue>]) -> Option<Candidate<'a>> {
+    /// It can also be another proxy's, so it is returned only if it is public and no logged header says more.
+    fn traefik_header<'a>(
+        &'a self,
+        found: &'a [Option<&'a RawValue>],
+        headers: &[Candidate<'_>],
+    ) -> Option<Candidate<'a>> {
         let [host, peer] = &self.traefik;
         let text = bytes(values(host, found).next()?);
         let peer = Address::parse(values(peer, found).next()?.as_bytes())?;
-        if Address::parse(&text) == Some(peer) {
+        let is_peer = |text: &[u8]| Address::parse(text) == Some(peer);
+        if is_peer(&text) || is_private(&text) || headers.iter().any(|header| !is_peer(&header.text)) {
             return None;
         }
         Some(Candidate { origin: Origin::Header { object: None, name: "ClientHost" }, text })
@@ -148,7 +154,7 @@ impl JsonReader {
 
     /// Returns the forwarding headers of a line, the best first.
     fn forwarding_headers<'a>(&'a self, found: &'a [Option<&'a RawValue>]) -> Vec<Candidate<'a>> {
-        let mut headers = Vec::from_iter(self.traefik_header(found));
+        let mut headers = Vec::new();
         let mut add = |object, name: &'a str, value: Option<&'a RawValue>| {
             if let Some(text) = value.and_then(text_of).filter(|text| is_value(text.as_bytes())) {
                 headers.push(Candidate { origin: Origin::Header { object, name }, text: bytes(text) });
@@ -168,6 +174,9 @@ impl JsonReader {
             for (header, value) in self.header_names.iter().zip(values) {
                 add(Some(&self.members[name.whole][..]), header, value);
             }
+        }
+        if let Some(client_host) = self.traefik_header(found, &headers) {
+            headers.insert(0, client_host);
         }
         headers
     }

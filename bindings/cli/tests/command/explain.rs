@@ -58,7 +58,9 @@ fn a_bucket_that_is_too_small_for_its_rate_gets_a_warning() {
 #[test]
 fn a_bucket_with_little_room_for_debt_gets_a_warning() {
     let text = ratelimit(&["explain", "bucket 2500001/30d"]).ok();
-    assert!(text.contains("can record only 15273 permits of debt"), "{text}");
+    assert!(text.contains("room for debt   15,273 permits") && !text.contains("ratelimit explain"), "{text}");
+    let warning = explain("bucket 2500001/30d")["policies"][0]["warning"].to_string();
+    assert!(warning.contains("can record only 15273 permits of debt"), "{warning}");
     assert_eq!(explain("bucket 2500000/30d")["policies"][0]["warning"], Value::Null);
 }
 

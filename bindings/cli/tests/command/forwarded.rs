@@ -252,3 +252,16 @@ fn traefiks_client_host_is_the_forwarded_address_unless_it_is_the_peer() {
         assert!(report["warnings"].to_string().contains("no line has a forwarded address"), "{report}");
     }
 }
+
+#[test]
+fn a_proxy_in_traefiks_client_host_does_not_hide_the_visitor() {
+    let line = r#"{"StartUTC":"2026-05-17T10:05:01Z","ClientAddr":"10.0.0.5:4711","ClientHost":"PEER"}"#;
+    for header in ["X-Real-Ip", "Cf-Connecting-Ip"] {
+        let format = line.replace('}', &format!(r#","request_{header}":"LIST"}}"#));
+        for (proxy, key) in [("10.0.0.9", "ip"), ("10.0.0.9", "forwarded"), (CDN, "forwarded")] {
+            assert_eq!(outcome(&log(&format, proxy, "VISITOR"), &["--key", key]), json!([8, 0, []]), "{key}: {format}");
+        }
+    }
+    let report = replay(&log(line, "10.0.0.9", "").repeat(20), &[]);
+    assert!(report["warnings"].to_string().contains("private addresses"), "{report}");
+}
