@@ -1,5 +1,6 @@
 // The checks for the sections of the web pages that are about a task, with their variants for each framework.
 import assert from "node:assert/strict";
+import { get } from "node:http";
 import { HttpException } from "@nestjs/common";
 import { blocksOf } from "../support/pages.mjs";
 import { until } from "../support/programs.mjs";
@@ -174,11 +175,17 @@ export const TASKS = {
     const app = await serve(context, program, "app, clock, pace");
     const { mock } = context.mock.method(app.pace, "consume");
     await passes(app, "/", 4);
+    const untilCalls = (expected) =>
+      until(
+        () => mock.callCount(),
+        (count) => count === expected,
+      );
+    const abandoned = get({ host: "127.0.0.1", port: app.port, agent: false }).on("error", () => {});
+    await untilCalls(6);
+    abandoned.destroy();
+    await assert.rejects(mock.calls[5].result, { name: "AbortError" });
     const sixth = app.ask("/");
-    await until(
-      () => mock.callCount(),
-      (count) => count === 6,
-    );
+    await untilCalls(7);
     app.clock.advance(1000);
     assert.equal((await sixth).body, "1000");
     app.pace.block(seen.peer, { ms: 11_000 });
