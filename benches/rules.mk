@@ -20,4 +20,9 @@ bench-edge: ## The size, cold start and request time of a worker
 bench-%:
 	@$(MEASURE) $*
 
-.PHONY: bench bench-build
+##@ Instruction counts, which do not need an idle machine
+
+bench-instructions: ## Compare the checkout with the commit BASE (HEAD) under callgrind, and fail above 3 % more
+	@PYTHONPATH=scripts $(PYTHON) benches/instructions/compare.py "$(or $(BASE),HEAD)"
+
+.PHONY: bench bench-build bench-instructions
