@@ -1,4 +1,5 @@
-//! A check in memory, beside governor as it comes, without a timestamp counter, and tuned. Also a lease beside a check.
+//! A check in memory, beside governor as it comes, without a timestamp counter, tuned, and without a key. Also a
+//! `Handle`'s check and a lease, beside a `Limiter`'s check.
 
 use crate::Outcome;
 use crate::keys::Keys;
@@ -13,8 +14,8 @@ use ratelimit_core::Policy;
 use std::hash::{BuildHasher, RandomState};
 use std::hint::black_box;
 use std::num::NonZeroU32;
-use std::thread;
 use std::time::Duration;
+use std::{slice, thread};
 
 /// Calls of a side in a round, and the fewest in a turn.
 const CALLS: u32 = 2_000_000;
@@ -43,6 +44,8 @@ pub(crate) fn run() -> Outcome {
     compare("Rust", "governor without TSC", usual, without_counter)?;
     compare("Rust", "governor, tuned", usual, tuned())?;
     compare("Rust, two threads, one key", "governor, tuned", Load { keys: 1, threads: 2, ..usual }, tuned())?;
+    compare("Rust, token bucket, one key", "governor without a key", Load { keys: 1, ..bucket }, keyless_governor())?;
+    compare_handle(usual)?;
     compare_leases(usual)?;
     // This is last, because a million keys leave memory in pieces.
     compare("Rust, a million keys", "governor, tuned", Load { keys: 1_000_000, ..usual }, tuned())
@@ -59,9 +62,23 @@ where
     move |key| limiter.check_key(&key).is_ok()
 }
 
+/// Returns the check of governor's direct limiter: one atomic, with no hash or table. Ours always needs a key.
+fn keyless_governor() -> impl Fn(&'static str) -> bool + Sync {
+    let limiter = RateLimiter::direct(Quota::per_second(NonZeroU32::MAX));
+    move |_| limiter.check().is_ok()
+}
+
 fn compare(what: &str, beside: &str, load: Load, theirs: impl Fn(&'static str) -> bool + Sync) -> Outcome {
     let limiter = limiter(load.policy.clone(), load.keys)?;
     measure(what, beside, load, |key| limiter.check(key).is_allowed(), theirs);
+    Ok(())
+}
+
+fn compare_handle(load: Load) -> Outcome {
+    let handle = Options::new().name("api").address("memory://").open(slice::from_ref(load.policy))?;
+    let limiter = limiter(load.policy.clone(), load.keys)?;
+    let check = |key| handle.check(key).wait().is_allowed();
+    measure("Rust, `Handle` on `memory://`", "our `Limiter`", load, check, |key| limiter.check(key).is_allowed());
     Ok(())
 }
 
