@@ -232,6 +232,12 @@ pub trait Backend: Shared {
         None
     }
 
+    /// Returns the same limiter as `as_limiter`, for a caller that keeps it.
+    #[cfg(feature = "std")]
+    fn into_limiter(self: Arc<Self>) -> Option<Arc<Limiter>> {
+        None
+    }
+
     /// Returns the state that the store keeps for the server of a key.
     fn health(&self, _key: Option<KeyRef<'_>>) -> Arc<Health> {
         Arc::default()
@@ -273,6 +279,11 @@ impl Backend for Limiter {
     }
 
     fn as_limiter(&self) -> Option<&Limiter> {
+        Some(self)
+    }
+
+    #[cfg(feature = "std")]
+    fn into_limiter(self: Arc<Self>) -> Option<Arc<Limiter>> {
         Some(self)
     }
 }

@@ -130,12 +130,21 @@ impl<T: 'static> Call<T> {
     /// Blocks the thread until the call is complete. A call that waits for permits passes nobody.
     #[cfg(feature = "std")]
     #[inline]
-    pub fn wait(mut self) -> T {
+    pub fn wait(self) -> T {
         match self.0 {
-            State::Done(answer) => return answer,
-            State::Running(ref mut work) => work.set_passing(false),
-            State::Over => {}
+            State::Done(answer) => answer,
+            State::Running(mut work) => {
+                work.set_passing(false);
+                Call::boxed(work).park_until_done()
+            }
+            State::Over => Call(State::Over).park_until_done(),
         }
+    }
+
+    // Not inlined, so that `wait` is small enough to be.
+    #[cfg(feature = "std")]
+    #[inline(never)]
+    fn park_until_done(mut self) -> T {
         let (parker, waker) = Parker::with_waker();
         loop {
             match self.poll(&waker) {

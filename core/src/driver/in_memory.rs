@@ -1,10 +1,13 @@
 //! A check in this process's memory. It cannot fail or wait, so it is the limiter's own check and nothing else.
 
+use super::backend::Backend;
+use super::settings::Settings;
 use super::supervisor::Supervisor;
 use crate::decision::{Decision, Kind};
 use crate::error::Error;
 use crate::key::KeyRef;
 use crate::limiter::Limiter;
+use alloc::sync::Arc;
 
 /// A limiter that a handle can call directly.
 #[derive(Clone, Copy, Debug)]
@@ -56,12 +59,19 @@ impl<'a> From<&'a Limiter> for InMemory<'a> {
     }
 }
 
+/// Returns the limiter of `memory://`, unless the handle has a clock or a lockout that the limiter does not know.
+pub(super) fn plain_limiter(backend: &Arc<dyn Backend>, settings: &Settings) -> Option<Arc<Limiter>> {
+    if settings.clock.is_some() || settings.lockout_ms.is_some() {
+        return None;
+    }
+    Arc::clone(backend).into_limiter()
+}
+
 impl Supervisor {
-    /// Returns the limiter of `memory://`, unless this handle has a clock or a lockout that the limiter does not know.
+    /// Returns the limiter if a check can call it directly.
     #[inline(always)]
     pub fn in_memory(&self) -> Option<InMemory<'_>> {
-        let is_plain = self.settings.clock.is_none() && self.settings.lockout_ms.is_none();
-        let limiter = self.backend.as_limiter().filter(|_| is_plain)?;
+        let limiter = self.plain_limiter.as_deref()?;
         Some(InMemory { limiter, supervisor: Some(self) })
     }
 }

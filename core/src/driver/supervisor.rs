@@ -30,6 +30,9 @@ pub struct Supervisor {
     pub(super) backend: Arc<dyn Backend>,
     pub(super) settings: Settings,
     pub profile: Profile,
+    /// The backend, if a check can call it directly.
+    #[cfg(feature = "std")]
+    pub(super) plain_limiter: Option<Arc<crate::Limiter>>,
     /// For a view: the handle that has its stats and is closed with it, and its own limits.
     view: Option<(Arc<Supervisor>, ViewRules)>,
     /// Decisions by [`Kind`](crate::Kind), then those without the store: busy and failed.
@@ -56,6 +59,8 @@ impl Supervisor {
             core::mem::forget(Arc::clone(&limit));
         }
         Supervisor {
+            #[cfg(feature = "std")]
+            plain_limiter: super::in_memory::plain_limiter(&backend, &settings),
             limit,
             backend,
             settings,

@@ -41,8 +41,12 @@ impl Handle {
     }
 
     /// Takes `cost` permits for `key` if the limit allows all of them. Does not wait for permits.
+    #[inline]
     pub fn check_cost(&self, key: impl AsKey, cost: u64) -> Pending<Result<Decision, CallError>> {
-        self.decide(key.as_key(), cost, true, None).into()
+        match self.in_memory() {
+            Some(limiter) => Call::done(limiter.check_cost(key.as_key(), cost).map_err(CallError::from)).into(),
+            None => self.decide(key.as_key(), cost, true, None).into(),
+        }
     }
 
     /// Checks each key in the order given, and returns one decision per key. A repeated key is checked again.
