@@ -9,7 +9,7 @@ use ratelimit_core::{Decision, Error, Field, Policy};
 use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Waker};
 
 const NO_RUNTIME: &str = "refund_failed: a refund to a store needs a task of its own; run the server on tokio";
 
@@ -48,10 +48,16 @@ pub trait SharedLimiter: Send + Sync + 'static {
         false
     }
 
-    /// Returns whether the counters are in this process's memory. If so, the future of `check` must never be pending.
+    /// Returns whether the counters are in this process's memory. If so, it must implement `check_in_memory`.
     #[doc(hidden)]
     fn is_in_memory(&self) -> bool {
         false
+    }
+
+    /// Does what `check` does, without a boxed future.
+    #[doc(hidden)]
+    fn check_in_memory(&self, _key: &RequestKey, _cost: NonZeroU32) -> Decision {
+        unreachable!("the limiter is not in memory")
     }
 
     /// Returns what identifies the counters of a built-in store.
@@ -138,10 +144,7 @@ impl SharedLimited {
 
     /// Checks a limiter that [is in memory](Self::is_in_memory), which spares the request a boxed future of its own.
     pub(crate) fn check_in_memory(&self, key: &RequestKey, cost: NonZeroU32) -> Decision {
-        match self.0.limiter.check(key, cost).as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(decision) => decision,
-            Poll::Pending => unreachable!("a check in memory does not wait"),
-        }
+        self.0.limiter.check_in_memory(key, cost)
     }
 
     pub(crate) fn is_in_memory(&self) -> bool {

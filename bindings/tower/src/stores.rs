@@ -104,6 +104,11 @@ impl SharedLimiter for Handle {
         !self.is_shared()
     }
 
+    fn check_in_memory(&self, key: &RequestKey, cost: NonZeroU32) -> Decision {
+        // A check in memory does not block, and a cost that is not 0 is in range.
+        self.check_cost(key, cost.get().into()).wait().unwrap_or_default()
+    }
+
     fn counters(&self) -> Option<Member> {
         Some(self.member())
     }
