@@ -93,7 +93,7 @@ PARTS = {
             "python benches/start.py",
         ],
         "build-wheel build-npm-link build-go",
-        "Python limits Node.js rate-limiter-flexible Rust governor Go",
+        "Python limits floodgate-rs Node.js rate-limiter-flexible fast-ratelimit Rust governor Go",
     ),
     "requests": Part(
         ["python benches/python/web.py", "node benches/javascript/web.mjs", f"taskset -c 1 {RUST} http"],

@@ -19,10 +19,10 @@ const eachOf = (keys) => Array.from({ length: keys }, (_, number) => keyOf(numbe
  * Calls in an order of chance, the same in each run: in the order in which they first came a Map's keys lie one behind
  * the other in memory, and no service's requests come so.
  */
-function callsOf(keys) {
+function callsOf(stringOf) {
   return Array.from({ length: CALLS }, () => {
     seed = (Math.imul(seed, 1_664_525) + 1_013_904_223) >>> 0;
-    return keyOf(Math.floor((seed / 2 ** 32) * keys));
+    return stringOf(Math.floor((seed / 2 ** 32) * KEYS));
   });
 }
 let seed = 1;
@@ -63,6 +63,13 @@ const ways = {
       for (const key of keys) answer = await limiter.consume(key);
     };
   },
+  async fast() {
+    const { FastRateLimit } = (await import("fast-ratelimit")).default;
+    const limiter = new FastRateLimit({ threshold: LIMIT, ttl: WINDOW_MS / 1000 });
+    return (keys) => {
+      for (const key of keys) answer = limiter.consumeSync(key);
+    };
+  },
 };
 
 async function limiterOf(module, options) {
@@ -75,20 +82,27 @@ async function limiterOf(module, options) {
 const PAIRS = [
   ["Node.js", "rate-limiter-flexible", "native", "flexible"],
   ["Node.js", "a plain `Map`", "native", "map"],
+  ["Node.js", "fast-ratelimit", "native", "fast"],
+  ["Node.js, reused key strings", "fast-ratelimit", "native", "fast", { reusesStrings: true }],
   ["WebAssembly", "a plain `Map`", "wasm", "map"],
 ];
 
-async function pair([what, beside, ours, peer]) {
+async function pair([what, beside, ours, peer, { reusesStrings = false } = {}]) {
   const [run, other] = [await ways[ours](), await ways[peer]()];
-  for (const each of [run, other]) await each(eachOf(KEYS));
+  const stored = eachOf(KEYS);
+  for (const each of [run, other]) await each(stored);
+  // A Map finds a string that it already holds by its cached hash and its address, without reading the characters.
+  const stringOf = reusesStrings ? (number) => stored[number] : keyOf;
   const time = async (run) => {
-    const fresh = callsOf(KEYS);
+    const keys = callsOf(stringOf);
     // The keys of requests die young. These are all held at once, and to copy the new ones is the collector's work for
     // this bench, not for what it measures; after two passes it leaves them alone.
     for (const type of ["minor", "minor"]) gc({ type });
-    return (await cpuSeconds(() => run(fresh))) / CALLS;
+    return (await cpuSeconds(() => run(keys))) / CALLS;
   };
   await compare(what, beside, TURNS, () => [() => time(run), () => time(other)]);
+  // fast-ratelimit's timers, one for each key, would keep the process alive until the window ends.
+  process.stdout.write("", () => process.exit());
 }
 
 /** Prints the bytes of the process that a key costs, for as many keys as there are. */

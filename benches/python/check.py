@@ -1,16 +1,18 @@
-"""CPU time of a check, and memory for a key, beside `limits` and a plain dict."""
+"""CPU time of a check, and memory for a key, beside `limits`, floodgate-rs and a plain dict."""
 
 import subprocess
 import sys
 import time
 from collections import deque
 from collections.abc import Callable
+from datetime import timedelta
 from pathlib import Path
 from random import sample
 from statistics import mean
 from typing import Any
 
 import ratelimit
+from floodgate import FixedMapping
 from limits import RateLimitItemPerHour
 from limits.storage import MemoryStorage
 from limits.strategies import FixedWindowRateLimiter
@@ -61,6 +63,10 @@ def of_limits() -> Callable[[str], bool]:
     return lambda key: limiter.hit(item, key)
 
 
+def of_floodgate() -> Callable[[str], object]:
+    return FixedMapping(capacity=MANY, period=timedelta(hours=1)).trigger
+
+
 def ours(**options: Any) -> Callable[[str], object]:
     return ratelimit.Limiter(f"{MANY}/hour", **options).check
 
@@ -86,6 +92,7 @@ def grown(who: str) -> float:
 
 def main() -> None:
     compare("Python", "limits", 6, lambda: (side(ours()), side(of_limits())))
+    compare("Python", "floodgate-rs", 20, lambda: (side(ours()), side(of_floodgate())))
     compare("Python", "a plain dict", 10, lambda: (side(ours()), side(plain_dict())))
     if is_wanted(*(row := ("Python, memory per key", "limits"))):
         sizes = (float(subprocess.check_output([sys.executable, __file__, who])) for who in ("ours", "limits"))
