@@ -34,10 +34,13 @@ pub fn finish(state: &mut State, outcome: Result<f64>, slots: &mut Slots) {
 pub fn check(state: &mut State, bytes: &[u8], slots: &mut Slots) -> Result<f64> {
     match state.limiters.get(index(slots[LIMITER]))?.memory() {
         Some(limiter) if slots[IS_LIST] == 0.0 => {
-            let (key, at_ms, cost) = (KeyRef::plain(bytes), time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
-            let made = match at_ms {
+            let key = KeyRef::plain(bytes);
+            if slots[NOW].is_nan() && slots[COST] == 1.0 {
                 // The common case avoids a `Result`: copying a decision that was just written would stall the CPU.
-                None if cost == 1 => return Ok(decision::write_inline(&limiter.check(key), 0, slots)),
+                return Ok(decision::write_inline(&limiter.check(key), 0, slots));
+            }
+            let (at_ms, cost) = (time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
+            let made = match at_ms {
                 None => limiter.check_cost(key, cost),
                 Some(at_ms) => limiter.check_at(key, at_ms, cost),
             };
