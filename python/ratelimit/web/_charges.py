@@ -56,17 +56,7 @@ class Charge:
 
 
 class Charges:
-    """The charges of one request. Most requests leave most fields at their defaults, so those are class attributes."""
-
-    due: tuple[Correction, ...] = ()
-    """The corrections that wait for `flush`."""
-    will_flush = False
-    """Whether a middleware or hook will still call `flush`."""
-    may_refund = False
-    """Whether the status matters: a charge has a `refund_if` or is due, or a denial is withdrawn."""
-    has_dry_run = False
-    leases: tuple[Lease, ...] = ()
-    """The places that the request has taken, outermost first."""
+    """The charges of one request."""
 
     def __init__(self) -> None:
         self.charges: list[Charge] = []
@@ -75,6 +65,15 @@ class Charges:
         """The limits that the headers of an allowed request show."""
         self.reached: list[object] = []
         """The `RateLimit`s of the route that the request has come to, also those that did not check it."""
+        self.due: tuple[Correction, ...] = ()
+        """The corrections that wait for `flush`."""
+        self.will_flush = False
+        """Whether a middleware or hook will still call `flush`."""
+        self.may_refund = False
+        """Whether the status matters: a charge has a `refund_if` or is due, or a denial is withdrawn."""
+        self.has_dry_run = False
+        self.leases: tuple[Lease, ...] = ()
+        """The places that the request has taken, outermost first."""
 
     def mark_served(self, first: int) -> None:
         """Records that a decorated function has run, whose charges begin at `first`.
