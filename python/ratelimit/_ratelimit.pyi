@@ -923,6 +923,9 @@ class _Clients:
         `peer` is the connection's remote address, if any. `lines` are the forwarding header's values, in order.
         """
 
+    def peer_key(self, peer: str | None) -> str:
+        """Returns the client's key for a request without a forwarding header."""
+
 @final
 class _Terms:
     """A limiter's HTTP settings: its policy names, the headers to send, and the status when saturated."""

@@ -9,8 +9,8 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyList, PyString};
 use ratelimit_core::Field;
 use ratelimit_core::http::{
-    Address, AttachedLimit, ByIp, ClientOptions, OnMissingKey, Outcome, Refusal, ResponseParts, TermsOptions,
-    TrustedProxies, each_field, header_key,
+    Address, AddressKey, AttachedLimit, ByIp, ClientOptions, OnMissingKey, Outcome, Refusal, ResponseParts,
+    TermsOptions, TrustedProxies, each_field, header_key,
 };
 
 /// Derives a request's key from the client's IP address.
@@ -43,20 +43,29 @@ impl Clients {
         peer: Option<&Bound<'py, PyString>>,
         lines: &Bound<'py, PyList>,
     ) -> PyResult<(Bound<'py, PyString>, bool)> {
-        let text = peer.and_then(|peer| peer.to_str().ok());
-        let client = self.0.client(text.and_then(|text| Address::parse(text.as_bytes())), &borrowed(&bytes_in(lines)?));
-        let key = match peer {
-            // An IPv4 address is usually its own key.
-            Some(peer)
-                if text.map(str::as_bytes) == Some(client.key.as_bytes())
-                    && peer.is_exact_instance_of::<PyString>() =>
-            {
-                peer.clone()
-            }
-            _ => PyString::new(lines.py(), client.key.as_str()),
-        };
-        Ok((key, client.untrusted_field))
+        let client = self.0.client(peer.and_then(address), &borrowed(&bytes_in(lines)?));
+        Ok((key_string(lines.py(), &client.key, peer), client.untrusted_field))
     }
+
+    /// Returns the client's key for a request without a forwarding header.
+    fn peer_key<'py>(&self, py: Python<'py>, peer: Option<&Bound<'py, PyString>>) -> Bound<'py, PyString> {
+        key_string(py, &self.0.peer_key(peer.and_then(address)), peer)
+    }
+}
+
+fn address(peer: &Bound<'_, PyString>) -> Option<Address> {
+    Address::parse(peer.to_str().ok()?.as_bytes())
+}
+
+/// Converts a key to a `str`. An IPv4 address is usually its own key, so the peer's object can be reused.
+fn key_string<'py>(py: Python<'py>, key: &AddressKey, peer: Option<&Bound<'py, PyString>>) -> Bound<'py, PyString> {
+    if let Some(peer) = peer
+        && peer.is_exact_instance_of::<PyString>()
+        && peer.to_str().is_ok_and(|text| text.as_bytes() == key.as_bytes())
+    {
+        return peer.clone();
+    }
+    PyString::new(py, key.as_str())
 }
 
 /// A limiter's HTTP settings: its policy names, the headers to send, and the status when saturated.

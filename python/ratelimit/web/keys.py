@@ -108,14 +108,15 @@ class ByIp(KeySource):
     def find(self, request: Request) -> str:
         peer, lines = request.peer(), request.forwarding_lines(self._header)
         if lines is None:
-            lines = []
-        elif not lines and not self._has_warned_of_header:
-            self._warn_of_other_header(request)
-        key, is_untrusted = self._clients.key(peer, lines)
-        if is_untrusted:
-            report_once(_UNTRUSTED_FIELD)
-        elif lines and self._relies_on_peer:
-            warn_of_spoofing()
+            key = self._clients.peer_key(peer)
+        else:
+            if not lines and not self._has_warned_of_header:
+                self._warn_of_other_header(request)
+            key, is_untrusted = self._clients.key(peer, lines)
+            if is_untrusted:
+                report_once(_UNTRUSTED_FIELD)
+            elif lines and self._relies_on_peer:
+                warn_of_spoofing()
         if key == UNKNOWN and not peer:
             report_once(UNKNOWN_PEER)
         return key
