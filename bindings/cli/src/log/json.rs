@@ -145,8 +145,8 @@ impl JsonReader {
         let [host, peer] = &self.traefik;
         let text = bytes(values(host, found).next()?);
         let peer = Address::parse(values(peer, found).next()?.as_bytes())?;
-        let is_peer = |text: &[u8]| Address::parse(text) == Some(peer);
-        if is_peer(&text) || is_private(&text) || headers.iter().any(|header| !is_peer(&header.text)) {
+        let may_be_proxy = |text: &[u8]| Address::parse(text) == Some(peer) || is_private(text);
+        if may_be_proxy(&text) || headers.iter().any(|header| !may_be_proxy(&header.text)) {
             return None;
         }
         Some(Candidate { origin: Origin::Header { object: None, name: "ClientHost" }, text })

@@ -242,7 +242,8 @@ fn asking_for_a_header_that_is_not_logged_is_pointed_out() {
 fn traefiks_client_host_is_the_forwarded_address_unless_it_is_the_peer() {
     let plain = r#"{"StartUTC":"2026-05-17T10:05:01Z","ClientAddr":"PEER:4711","ClientHost":"LIST"}"#;
     let with_real_ip = plain.replace('}', r#","request_X-Real-Ip":"PEER"}"#);
-    for format in [plain, &with_real_ip] {
+    let with_inner_proxy = plain.replace('}', r#","request_X-Real-Ip":"10.0.0.9"}"#);
+    for format in [plain, &with_real_ip, &with_inner_proxy] {
         for (peer, key) in [(CDN, "forwarded"), (CDN, "ip"), ("10.0.0.5", "forwarded"), ("10.0.0.5", "ip")] {
             assert_eq!(outcome(&log(format, peer, "VISITOR"), &["--key", key]), json!([8, 0, []]), "{key}: {format}");
         }
