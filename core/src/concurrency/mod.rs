@@ -4,7 +4,7 @@
 //! wide limiter, so changing it keeps the leases.
 //!
 //! An attempt gets the grant, and the lease then also counts in this process's ledger. A renewer repeats the grant every
-//! third of `lease_ms`. A release wakes the key's waiters, and is resent until the store confirms it or the grant expires.
+//! third of `lease_ms`. A release wakes the key's waiters. If its grant has an ID, it is resent until the store confirms it.
 //!
 //! Each file imports only from those that follow it in this list:
 //!
