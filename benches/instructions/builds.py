@@ -24,6 +24,12 @@ def output(*command: str) -> bytes:
     return subprocess.check_output(command, cwd=ROOT)
 
 
+def settings() -> bytes:
+    """Returns what a build takes from this checkout and this shell, whichever commit it is of."""
+    variables = sorted(item for item in os.environ.items() if "RUSTFLAGS" in item[0] or "CARGO_PROFILE" in item[0])
+    return output("rustc", "--version") + (ROOT / ".cargo/config.toml").read_bytes() + repr(variables).encode()
+
+
 def of_checkout() -> Path:
     """Builds the working tree, with its uncommitted changes."""
     names = output("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").decode().split("\0")
@@ -33,8 +39,8 @@ def of_checkout() -> Path:
 
 
 def of_commit(commit: str) -> Path:
-    """Builds the commit with this hash, unless an earlier run has, with the same compiler and Rust workloads."""
-    inputs = commit.encode() + output("rustc", "--version") + (HERE / "workloads.rs").read_bytes()
+    """Builds the commit with this hash, unless an earlier run has, with the same settings and Rust workloads."""
+    inputs = commit.encode() + settings() + (HERE / "workloads.rs").read_bytes()
     # As long as "checkout", because the length of a path moves a program's stack and heap.
     directory = WORK / hashlib.sha256(inputs).hexdigest()[:8]
     if not (directory / "complete").exists():

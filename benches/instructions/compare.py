@@ -7,6 +7,7 @@ callgrind writes its count. It fails unless the store has allowed every call.
 The profiles stay in target/instructions, for `callgrind_annotate --threshold=100`.
 """
 
+import fcntl
 import re
 import subprocess
 import sys
@@ -136,4 +137,8 @@ def main(base: str) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    WORK.mkdir(parents=True, exist_ok=True)
+    # A second run would replace the sources while this one compiles them.
+    with (WORK / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        main(sys.argv[1])
