@@ -7,9 +7,11 @@ from page import figures
 
 # The label of a bar, and its row in the page. Each is beside the fastest other one that was measured.
 BARS = {
-    "Python: check": ("memory", "Python", "a plain dict"),
-    "Node.js: check": ("memory", "Node.js", "a plain `Map`"),
+    "Python: check": ("memory", "Python", "floodgate-rs"),
+    "Node.js: check": ("memory", "Node.js", "fast-ratelimit"),
+    "Node.js: reused key strings": ("memory", "Node.js, reused key strings", "fast-ratelimit"),
     "Rust: check": ("memory", "Rust", "governor, tuned"),
+    "Rust: one key": ("memory", "Rust, token bucket, one key", "governor without a key"),
     "Go: check": ("memory", "Go", "x/time/rate"),
     "FastAPI: whole request": ("requests", "FastAPI", "slowapi"),
     "Express: whole request": ("requests", "Express", "express-rate-limit"),
@@ -33,10 +35,10 @@ def draw(text: str, picture: Path) -> None:
     values = list(map(float, ratios))
     colors = dict.fromkeys(["text.color", "axes.labelcolor", "xtick.color", "ytick.color"], TEXT)
     pyplot.style.use({**colors, "font.size": 11, "svg.hashsalt": "ratelimit"})
-    figure, axes = pyplot.subplots(figsize=(8.6, 4.4), layout="constrained")
+    figure, axes = pyplot.subplots(figsize=(8.6, 5.0), layout="constrained")
     bars = axes.barh(list(BARS), values, 0.62, color=[FASTER if value <= 1 else SLOWER for value in values])
     for bar, ratio, (_, _, beside) in zip(bars, ratios, BARS.values(), strict=True):
-        label = f"{ratio} \N{MULTIPLICATION SIGN} {beside.replace('`', '')}"
+        label = f"{ratio} \N{MULTIPLICATION SIGN} {beside}"
         axes.text(1.01, bar.get_center()[1], label, va="center", transform=axes.get_yaxis_transform())
     axes.axvline(1, color=TEXT, linestyle="--", linewidth=1)
     axes.set_xlabel("Time beside the other (dashed). Lower is better.")

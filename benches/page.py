@@ -27,15 +27,17 @@ MIN_ROUNDS = 5
 ATTEMPTS = 5
 
 # The label of a line in the README, and its row in the page. Rust's is not our best case against governor.
-HEADLINES = {
-    "a check in memory, Python": ("memory", "Python", "limits"),
-    "a check in memory, Node.js": ("memory", "Node.js", "rate-limiter-flexible"),
-    "a token bucket in memory, Rust": ("memory", "Rust, token bucket", "governor"),
-    "a whole FastAPI request": ("requests", "FastAPI", "slowapi"),
-    "a whole Fastify request": ("requests", "Fastify", "@fastify/rate-limit"),
-    "a cold start of a Hono worker": ("edge", "Hono, cold start", "hono-rate-limiter"),
-    "a check in the Redis server": ("redis", "fixed window", "rate-limiter-flexible"),
-}
+HEADLINES = [
+    ("a check in memory, Python", "memory", "Python", "limits"),
+    ("a check in memory, Python", "memory", "Python", "floodgate-rs"),
+    ("a check in memory, Node.js", "memory", "Node.js", "rate-limiter-flexible"),
+    ("a check in memory, Node.js", "memory", "Node.js", "fast-ratelimit"),
+    ("a token bucket in memory, Rust", "memory", "Rust, token bucket", "governor"),
+    ("a whole FastAPI request", "requests", "FastAPI", "slowapi"),
+    ("a whole Fastify request", "requests", "Fastify", "@fastify/rate-limit"),
+    ("a cold start of a Hono worker", "edge", "Hono, cold start", "hono-rate-limiter"),
+    ("a check in the Redis server", "redis", "fixed window", "rate-limiter-flexible"),
+]
 
 
 class NoisyError(Exception):
@@ -136,7 +138,7 @@ def figures(text: str, part: str, what: str, beside: str) -> list[str]:
 def headlines(text: str) -> str:
     """Returns the README's table for a page, with the machines of the parts that it quotes."""
     lines, machines = ["| time of | compared with | ratio (lower is better) | our time |", "|---|---|--:|--:|"], []
-    for label, (part, what, beside) in HEADLINES.items():
+    for label, part, what, beside in HEADLINES:
         quotient, ours, _ = figures(text, part, what, beside)
         lines.append(f"| {label} | {beside} | {quotient} | {ours} |")
         caption = find(text, part)[0].strip().splitlines()[-1]
