@@ -58,7 +58,7 @@ def fastapi_app(default, own, in_router=False):
     async def authenticate(request: fastapi.Request):
         await request.body()
         if status := early_status(request):
-            raise fastapi.HTTPException(status)
+            raise fastapi.HTTPException(status, "rejected")
 
     defaults = [default.fastapi()] if in_router else []
     app = fastapi.FastAPI(dependencies=[*defaults, fastapi.Depends(authenticate)])
@@ -112,7 +112,7 @@ def starlette_app(default, own):
     def authenticate(app):
         async def middleware(scope, receive, send):
             if status := early_status(fastapi.Request(scope)):
-                raise fastapi.HTTPException(status)
+                raise fastapi.HTTPException(status, "rejected")
             await app(scope, receive, send)
 
         return middleware
