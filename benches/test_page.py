@@ -111,7 +111,7 @@ class Page(unittest.TestCase):
         self.assertEqual(update({"a-web": GOOD, "b": GOOD}, text), (text, ["a-web", "b"]))
 
     def test_the_page_has_every_part(self) -> None:
-        targets = re.findall(r"(?m)^bench-(?!build)([a-z-]+):", (HERE / "rules.mk").read_text())
+        targets = re.findall(r"(?m)^bench-(?!build|instructions)([a-z-]+):", (HERE / "rules.mk").read_text())
         self.assertCountEqual(re.findall(r"<!-- bench-(\S+) -->", PAGE), targets)
 
     def test_the_chart_shows_the_ratios_of_the_page(self) -> None:
