@@ -158,10 +158,7 @@ impl Check {
             Err(call) => Call::running(new(call, lockout)),
             Ok(outcome) if lockout.is_none() => Call::done(supervisor.counted(outcome)),
             // The store was not asked, so a lockout will not ask it either.
-            Ok(outcome) => {
-                let mut check = new(Call::done(outcome), lockout);
-                check.poll(Waker::noop()).map_or_else(|_| Call::running(check), Call::done)
-            }
+            Ok(outcome) => Call::started(new(Call::done(outcome), lockout)),
         }
     }
 }
