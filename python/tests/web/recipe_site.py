@@ -1,11 +1,12 @@
 """Serves the limits of a page in FastAPI, Flask or Django."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from types import SimpleNamespace
 from typing import Any
 
 import flask
+import pytest
 from django.http import HttpResponse
 from django.urls import path
 from fastapi import Depends, FastAPI, Request
@@ -73,6 +74,13 @@ class Site:
             view = limit.django(view)
         middleware = [f"{__name__}.authenticate_in_django", "ratelimit.web.django.RateLimitMiddleware"]
         return self._stack.enter_context(django_site("wsgi", [path("", view)], MIDDLEWARE=middleware))
+
+
+@pytest.fixture(params=USER_IDS)
+def site(request: pytest.FixtureRequest, page: Page) -> Iterator[Site]:
+    """Serves the importing module's `page` fixture in each framework."""
+    with ExitStack() as stack:
+        yield Site(request.param, page, stack)
 
 
 def via_proxy(forwarded_for: str, user: int = 0) -> Any:

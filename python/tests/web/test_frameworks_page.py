@@ -17,7 +17,8 @@ from fastapi import Depends, FastAPI, HTTPException, Request
 from fastapi.responses import PlainTextResponse
 from fastapi.testclient import TestClient
 from interfaces import call, django_site, passed
-from recipe_site import USER_IDS, Site
+from recipe_site import Site
+from recipe_site import site as site
 from rest_framework.generics import ListAPIView
 from rest_framework.views import APIView
 from test_recipes import FENCE, WEB, Page
@@ -31,12 +32,6 @@ from ratelimit.web import RateLimit
 def page(redis: Redis) -> Iterator[Page]:
     with use_clock(ratelimit.ManualClock()):
         yield Page(WEB, redis.url)
-
-
-@pytest.fixture(params=USER_IDS)
-def site(request: pytest.FixtureRequest, page: Page) -> Iterator[Site]:
-    with ExitStack() as stack:
-        yield Site(request.param, page, stack)
 
 
 def test_static_files(page: Page, tmp_path: Path) -> None:

@@ -3,13 +3,13 @@
 import json
 import re
 from collections.abc import Iterator
-from contextlib import ExitStack
 
 import pytest
 from conftest import Redis
 from fastapi.responses import PlainTextResponse
 from interfaces import call, passed
-from recipe_site import USER_IDS, Site, via_proxy
+from recipe_site import Site, via_proxy
+from recipe_site import site as site
 from test_recipes import PROXIES, Page
 
 import ratelimit
@@ -21,12 +21,6 @@ from ratelimit.web import RateLimit, by_ip
 def page(redis: Redis) -> Iterator[Page]:
     with use_clock(ratelimit.ManualClock()):
         yield Page(PROXIES, redis.url)
-
-
-@pytest.fixture(params=USER_IDS)
-def site(request: pytest.FixtureRequest, page: Page) -> Iterator[Site]:
-    with ExitStack() as stack:
-        yield Site(request.param, page, stack)
 
 
 @pytest.mark.parametrize("name", ["behind_one_proxy", "behind_a_network"])

@@ -15,7 +15,8 @@ from django.urls import path
 from fastapi import FastAPI, Request
 from fastapi.responses import JSONResponse, PlainTextResponse
 from interfaces import call, django_site, passed
-from recipe_site import USER_IDS, Site, user_of, via_proxy
+from recipe_site import Site, user_of, via_proxy
+from recipe_site import site as site
 from rest_framework.authentication import BaseAuthentication
 from rest_framework.views import APIView
 from test_recipes import RECIPES, Page
@@ -29,12 +30,6 @@ from ratelimit.web import Limits, RateLimit, RateLimitMiddleware
 def page(redis: Redis) -> Iterator[Page]:
     with use_clock(ratelimit.ManualClock()):
         yield Page(RECIPES, redis.url)
-
-
-@pytest.fixture(params=USER_IDS)
-def site(request: pytest.FixtureRequest, page: Page) -> Iterator[Site]:
-    with ExitStack() as stack:
-        yield Site(request.param, page, stack)
 
 
 def test_workers_share_a_limit(site: Site, redis: Redis) -> None:
