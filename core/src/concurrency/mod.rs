@@ -3,8 +3,9 @@
 //! A lease is a grant in a sliding window of `lease_ms`, so those of a crashed process expire. The limit is a view of one
 //! wide limiter, so changing it keeps the leases.
 //!
-//! An attempt gets the grant, and the lease then also counts in this process's ledger. A renewer repeats the grant every
-//! third of `lease_ms`. A release wakes the key's waiters. If its grant has an ID, it is resent until the store confirms it.
+//! The store grants a lease, and this process also records it in a local ledger. A background call renews it every
+//! third of `lease_ms`. Releasing it wakes the key's waiters. If the lease has an ID, the release is retried until the
+//! store confirms it.
 //!
 //! Each file imports only from those that follow it in this list:
 //!

@@ -30,7 +30,8 @@ impl Releaser {
 
     /// Starts freeing a grant. Dropping the call does not cancel that. `schedule` is that of the lease, if there was one.
     pub(super) fn release(&self, key: KeyRef<'_>, receipt: Receipt, schedule: Option<&Arc<Schedule>>) -> Call<()> {
-        // The store's background task resends only from the pool's schedule. Without one, the lease's renewer resends.
+        // A store with timers retries releases in a background task, which reads only the pool's schedule.
+        // With any other store, the lease's renewer retries them.
         let schedule = match schedule {
             Some(schedule) if !self.store.has_timers() => schedule,
             _ => &self.schedule,

@@ -102,7 +102,8 @@ impl Renewer {
         self.resender.poll(&self.pool.store, &self.schedule, self.max_in_flight.saturating_sub(used), waker)
     }
 
-    /// Decides under one lock, so that a new lease either is seen here, or wakes or replaces this renewer.
+    /// Ends the renewer if it is idle, and otherwise returns how long to sleep. It holds the lock throughout, so that
+    /// a lease that is added concurrently is not missed.
     fn end_or_sleep(
         &mut self,
         turn: Turn,

@@ -74,7 +74,7 @@ impl PendingReply {
         }
     }
 
-    /// Records the store's result. Returns the caller's, or `None` if that has to wait for the deadline.
+    /// Records the store's result. Returns the result for the caller, or `None` if the caller must wait for the deadline.
     fn on_result(&mut self, in_flight: &InFlight, result: StoreResult, now_ms: u64) -> Option<StoreResult> {
         self.sent = None;
         if let Err(failure) = &result {
