@@ -1,5 +1,6 @@
 //! Starts three processes, does a rolling restart under load, and counts the responses.
 
+use rustix::process::{Pid, Signal, kill_process};
 use std::env;
 use std::error::Error;
 use std::io;
@@ -61,8 +62,9 @@ pub(crate) async fn run() -> Result<(), Box<dyn Error>> {
     }
     for (number, service) in services.iter_mut().enumerate() {
         sleep(Duration::from_millis(200)).await;
-        let id = service.id().ok_or("a service has stopped")?.to_string();
-        Command::new("kill").args(["-s", "TERM", &id]).status().await?;
+        let id = service.id().ok_or("a service has stopped")?;
+        let pid = Pid::from_raw(i32::try_from(id)?).ok_or("a service has no process ID")?;
+        kill_process(pid, Signal::TERM)?;
         service.wait().await?;
         *service = start(number)?;
         until_listening(&visitors[number]).await?;

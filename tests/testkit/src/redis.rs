@@ -104,7 +104,7 @@ impl Server {
         info.split_once(name).map_or(0, |(_, rest)| rest.split([',', '\r']).next().unwrap().parse().unwrap())
     }
 
-    /// Sends the process a signal, such as STOP or CONT.
+    /// Sends the process STOP, CONT or KILL.
     pub fn signal(&self, name: &str) {
         crate::process::signal(&self.process, name);
     }
