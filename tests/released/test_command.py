@@ -117,6 +117,27 @@ class Released(unittest.TestCase):
         found = json.loads(self.ratelimit("replay", "--json", "-l", "5/hour", "tests/data/formats/caddy-json.log"))
         self.assertEqual(missing({"logs": [{"time_source": ""}]}, found), [])
 
+    def test_json_keeps_the_room_for_debt(self) -> None:
+        found = json.loads(self.ratelimit("explain", "--json", "bucket 50000000/day; 5/s"))
+        self.assertEqual(missing({"policies": [{"debt": {"room": 0, "nearby_policy": ""}}]}, found), [])
+        self.assertIsNone(found["policies"][1]["debt"])
+
+    def test_replay_reads_the_json_of_cloudfront_and_traefik(self) -> None:
+        cloudfront = {"date": "2024-03-04", "time": "00:00:00", "c-ip": "192.0.2.1"}
+        precise = {"timestamp(ms)": "1709510400250", "c-ip": "192.0.2.1"}
+        traefik = {"time": "2024-03-04T00:00:00Z", "ClientAddr": "10.0.0.5:4000", "ClientHost": "192.0.2.1"}
+        for entry, key, at_ms in (
+            (cloudfront, "ip", 1709510400000),
+            (precise, "ip", 1709510400250),
+            (traefik, "forwarded", 1709510400000),
+        ):
+            with self.subTest(entry=entry), tempfile.TemporaryDirectory() as folder:
+                log, decisions = Path(folder, "log.json"), Path(folder, "decisions")
+                log.write_text(json.dumps(entry) + "\n")
+                self.ratelimit("replay", "-l", "5/hour", "--key", key, "--decisions", str(decisions), str(log))
+                found = json.loads(decisions.read_text())
+                self.assertEqual((bytes.fromhex(found["key"]), found["at_ms"]), (b"192.0.2.1", at_ms))
+
     def test_doctor_keeps_its_arguments_status_and_json(self) -> None:
         self.assertIn("RATELIMIT_STORE", self.ratelimit("doctor", "--help"))
         with tempfile.TemporaryDirectory() as folder:
