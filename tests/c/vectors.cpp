@@ -4,6 +4,8 @@
 #include "vectors.inc"
 
 #include <array>
+#include <cstddef>
+#include <cstdint>
 #include <cstring>
 #include <memory>
 #include <optional>
