@@ -7,10 +7,13 @@ import threading
 import traceback
 from pathlib import Path
 
+# Since 3.12, Python warns of a fork in a process that has threads, such as those of a store.
+NO_FORK_WARNING = "-Wignore:This process (pid=:DeprecationWarning"
+
 
 def run(program: str, *options: str) -> subprocess.CompletedProcess[str]:
     """Runs a program in a separate interpreter."""
-    command = [sys.executable, *options, "-c", textwrap.dedent(program)]
+    command = [sys.executable, *options, NO_FORK_WARNING, "-c", textwrap.dedent(program)]
     # Not in the folder of the sources, which would be imported instead of the installed package.
     return subprocess.run(command, capture_output=True, text=True, cwd=Path(__file__).parent)
 

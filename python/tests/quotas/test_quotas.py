@@ -143,7 +143,7 @@ def test_a_view_keeps_its_counts_in_other_processes(make: Make) -> None:
             os._exit(view.check("ada").remaining * 10 + view.with_limits("sliding 7/day").check("ada").remaining)
         print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), view.remaining("ada"), view.check("ada", 5).blocked)
     """
-    assert said(program, "-W", "ignore::DeprecationWarning") == "52 4 True\n"
+    assert said(program) == "52 4 True\n"
 
 
 def test_views_in_memory_warn_once_of_a_fork() -> None:

@@ -38,6 +38,7 @@ def run(title: str, fence: str = AFTER) -> dict[str, Any]:
 
 
 @before_and_after
+@pytest.mark.filterwarnings("ignore:'asyncio.iscoroutinefunction' is deprecated:DeprecationWarning:slowapi")
 def test_slowapi(fence: str) -> None:
     app = run("Coming from slowapi", fence)["service"]
     for url in ("/a", "/b"):
