@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from certificates import self_signed, signed_by
 from interpreter import printed
 from membership import assert_settles, wait_for_peer
 from opentelemetry.sdk.metrics import MeterProvider
@@ -135,11 +136,9 @@ def test_a_secret_can_be_in_a_file(tmp_path: Path) -> None:
 
 
 def test_certificates_can_be_text_or_files(tmp_path: Path) -> None:
-    make = "openssl req -x509 -newkey ed25519 -nodes"
-    signed = "-CA ca -CAkey ca-key -addext basicConstraints=CA:false -addext subjectAltName=DNS:app"
-    for options in ("-subj /CN=ca -keyout ca-key -out ca", f"-subj /CN=app -keyout key -out cert {signed}"):
-        subprocess.run(f"{make} {options}".split(), cwd=tmp_path, check=True, capture_output=True)
-    cert, key, ca = (tmp_path / name for name in ("cert", "key", "ca"))
+    ca = self_signed(tmp_path, "ca", "-newkey ed25519")
+    cert = signed_by(ca, "app", "-newkey ed25519")
+    key = cert.with_suffix(".key")
     first = Cluster.join([], listen="127.0.0.1:0", cert_file=cert, key_file=str(key), ca_file=ca)
     others = [first.address]
     second = Cluster.join(others, listen="127.0.0.1:0", cert=cert.read_text(), key=key.read_bytes(), ca=ca.read_text())

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from urllib.parse import quote
 
 import pytest
+from certificates import self_signed, signed_by
 from conftest import PATIENCE_S, free_port
 
 import ratelimit
@@ -99,24 +100,13 @@ def test_each_form_of_url_reaches_the_same_counters(postgres, monkeypatch):
     assert "channel binding" in cause(f"{postgres.url}?channel_binding=require")
 
 
-def certificate(directory, name, *options, issuer=None):
-    key, path = directory / f"{name}.key", directory / f"{name}.crt"
-    signing = (
-        ["-CA", issuer, "-CAkey", issuer.with_suffix(".key"), "-addext", "basicConstraints=CA:FALSE"] if issuer else []
-    )
-    command = ["openssl", "req", "-x509", "-nodes", "-subj", f"/CN={name}", "-keyout", key, "-out", path]
-    subprocess.run([*command, *signing, *options], check=True, capture_output=True)
-    return path
-
-
 @pytest.mark.parametrize(
-    "algorithm", ["-newkey rsa:2048 -sha512", "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -sha256"]
+    ("key", "digest"), [("-newkey rsa:2048", "-sha512"), ("-newkey ec -pkeyopt ec_paramgen_curve:P-256", "-sha256")]
 )
-def test_tls_and_channel_binding_follow_libpq(tmp_path, algorithm):
-    options = algorithm.split()
-    ca, other = (certificate(tmp_path, name, *options) for name in ("ca", "other"))
-    own = certificate(tmp_path, "server", *options, "-addext", "subjectAltName=DNS:localhost", issuer=ca)
-    client = certificate(tmp_path, "app", *options, issuer=ca)
+def test_tls_and_channel_binding_follow_libpq(tmp_path, key, digest):
+    ca, other = (self_signed(tmp_path, name, f"{key} {digest}") for name in ("ca", "other"))
+    own = signed_by(ca, "localhost", key, digest)
+    client = signed_by(ca, "app", key, digest)
     with running() as server:
         as_app(server)
         server.sql("ALTER ROLE app SUPERUSER")

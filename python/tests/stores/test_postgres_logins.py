@@ -68,7 +68,8 @@ PATIENT_CHECK = """import ratelimit, sys
 print(ratelimit.shared("5/hour", name="api", store=sys.argv[1], deadline_ms=3_600_000).check("ada").decided_by)"""
 
 
-@pytest.mark.skipif(platform.libc_ver()[0] != "glibc" or not shutil.which("cc"), reason="NOT RUN: needs glibc and cc")
+@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="NOT RUN: replacing glibc's resolver needs Linux")
+@pytest.mark.skipif(not shutil.which("cc"), reason="NOT RUN: there is no C compiler")
 def test_an_attempt_stops_at_the_first_address_of_a_name_that_rejects_it(tmp_path):
     resolver = tmp_path / "resolver.so"
     subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-", "-o", resolver], input=RESOLVER, text=True, check=True)
