@@ -19,6 +19,15 @@ function targetOfNode() {
 /** @type {(args: string[], env?: Record<string, string>) => void} */
 const cargo = (args, env) => run("cargo", [...args, "--locked", "--release", "--package", "ratelimit-node", "--target-dir", target], { env });
 
+/** @type {(platform: import("./platforms.mjs").Platform) => string | undefined} Returns the flag for linking the C runtime. */
+function runtimeFlag({ os, libc }) {
+  // On musl Rust links statically by default, and then cannot produce a shared library.
+  if (libc === "musl") return "-C target-feature=-crt-static";
+  // Neither Windows nor Node.js comes with VCRUNTIME140.dll.
+  if (os === "win32") return "-C target-feature=+crt-static";
+  return undefined;
+}
+
 /**
  * Builds the addon against this system's C library, and returns its path.
  * @param {import("./platforms.mjs").Platform} platform
@@ -26,8 +35,8 @@ const cargo = (args, env) => run("cargo", [...args, "--locked", "--release", "--
  */
 export function buildAddon(platform, triple = targetOfNode()) {
   if (triple !== undefined && !addTarget(triple)) throw missingTarget(triple);
-  // On musl Rust links statically by default, and then cannot produce a shared library.
-  const env = platform.libc === "musl" ? { RUSTFLAGS: `${process.env.RUSTFLAGS ?? ""} -C target-feature=-crt-static` } : {};
+  const flag = runtimeFlag(platform);
+  const env = flag === undefined ? {} : { RUSTFLAGS: `${process.env.RUSTFLAGS ?? ""} ${flag}` };
   cargo(triple === undefined ? ["build"] : ["build", "--target", triple], env);
   return join(target, triple ?? "", "release", libraryName(platform.os));
 }

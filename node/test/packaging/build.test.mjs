@@ -15,10 +15,10 @@ after(() => rmSync(scratch, { recursive: true }));
 const read = (...path) => JSON.parse(readFileSync(join(...path, "package.json"), "utf8"));
 
 /** Runs the build with only these shell scripts on the PATH, and returns what it printed before it failed. */
-function failure(args, programs) {
+function failure(args, programs, variables) {
   const PATH = programs === undefined ? process.env.PATH : mkdtempSync(join(scratch, "bin-"));
   for (const [name, script] of Object.entries(programs ?? {})) writeFileSync(join(PATH, name), `#!/bin/sh\n${script}`, { mode: 0o755 });
-  const env = { PATH, CARGO_TARGET_DIR: scratch };
+  const env = { PATH, CARGO_TARGET_DIR: scratch, ...variables };
   const { status, stderr } = spawnSync(process.execPath, [join(node, "build/main.mjs"), ...args], { env, encoding: "utf8" });
   assert.equal(status, 1, stderr);
   assert.doesNotMatch(stderr, /^\s+at /m, "no stack trace");
@@ -44,6 +44,14 @@ test("a missing target is added with rustup, or named", () => {
 test("an addon for musl is linked dynamically", () => {
   const programs = { rustc: "echo /", cargo: 'echo "$RUSTFLAGS" >&2; exit 1' };
   assert.match(failure(["addon", join(scratch, "addon"), "--target", "x86_64-unknown-linux-musl"], programs), /target-feature=-crt-static/);
+});
+
+test("an addon for Windows contains its C runtime, and is built with the user's flags too", () => {
+  const programs = { rustc: "echo /", cargo: 'echo "$RUSTFLAGS" >&2; exit 1' };
+  for (const triple of ["x86_64-pc-windows-msvc", "aarch64-pc-windows-msvc"]) {
+    const printed = failure(["addon", join(scratch, "addon"), "--target", triple], programs, { RUSTFLAGS: "-C debuginfo=1" });
+    assert.match(printed, /^-C debuginfo=1 -C target-feature=\+crt-static$/m);
+  }
 });
 
 test("an unknown target, or a directory that has files, is an error", () => {
