@@ -27,17 +27,14 @@ if sys.version_info < (3, 10):  # noqa: UP036
     sys.exit(f"Python is {sys.version.split()[0]}, but this needs 3.10 or later: run make with PYTHON=python3.13")
 
 import recipes
+import reports
 import steps
 import tools
 from recipes import Step
 
-# How cargo, tests/c and pytest, unittest, Node.js and Maven report the number of their tests.
-PASSED = re.compile(r"(?m)^(?:(?:test result: ok\. |C: )?(\d+) passed|Ran (\d+) test|\S pass (\d+)$|Tests run: (\d+))")
-FAILED = re.compile(r"(?m)^(?:(?:test result: .*; |C: .*, )?(\d+) failed|\S fail (\d+)$)")
-# What a Rust test program prints about its failures. The output of later programs follows it.
-RUST_FAILURES = re.compile(r"(?ms)^failures:$.*?^test result: FAILED")
 # A test that lacks something prints this, and the summary repeats it.
 NOT_RUN = re.compile(r"NOT RUN: (.*)")
+# A reason that ends in these words is no failure under CI, because the user cannot install what is missing.
 OTHER_SYSTEM = "needs Linux"
 
 
@@ -50,17 +47,15 @@ class Result:
     processor_s: float = 0
     output: str = ""
 
-    def count(self, pattern: re.Pattern[str]) -> int:
-        """Returns the number of tests that the output reports. A step that reports none counts as one."""
-        return sum(int("".join(groups)) for groups in pattern.findall(self.output)) or 1
-
-    def excerpt(self) -> list[str]:
-        """Returns the lines that most likely explain a failure."""
-        reports = "\n".join(RUST_FAILURES.findall(self.output))
-        return reports.splitlines()[:120] or self.output.splitlines()[-60:]
+    def totals(self) -> reports.Totals:
+        """Returns how many tests passed and failed. A step that reports no test of its outcome counts as one."""
+        passed, failed = reports.totals(self.output)
+        if self.state == "FAILED":
+            return reports.Totals(passed, max(failed, 1))
+        return reports.Totals(max(passed, 1), 0)
 
     def quoted(self) -> str:
-        return "\n".join(f"    | {line[:300]}" for line in self.excerpt())
+        return "\n".join(f"    | {line[:300]}" for line in reports.excerpt(self.output))
 
     def __str__(self) -> str:
         times = f"{self.wall_s:4.0f} s, processor {self.processor_s:4.0f} s  " if self.wall_s else ""
@@ -178,10 +173,10 @@ class Run:
             lines += [f"{name:24}{result}", *(f"{'':24}not run {part}" for part in left_out)]
             if result.state == "not run":
                 left_out.append(result.reason)
-            elif result.state == "FAILED":
-                failed += result.count(FAILED)
-            elif not self.known[name].is_build:
-                passed += result.count(PASSED)
+            elif result.state == "FAILED" or not self.known[name].is_build:
+                totals = result.totals()
+                passed += totals.passed
+                failed += totals.failed
             # Only rustup has these Rust targets, so a machine that reaches only package mirrors cannot get them.
             excused = (OTHER_SYSTEM, "wasi", "desktop-targets")
             failed += sum(is_strict and not part.endswith(excused) for part in left_out)
