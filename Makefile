@@ -49,7 +49,7 @@ test: ## Test the core, C, Python, JavaScript and the Redis store
 	@$(RUN) test
 
 test-all: ## Run every test
-	@$(RUN) test test-rest
+	@$(RUN) test test-rest test-burst
 
 check: ## Check formatting, lints, types, workflows, the documentation site and generated files. Changes no source file
 	@$(RUN) check
@@ -95,6 +95,10 @@ test-recovery: ## Overload and stall each remote store, and print how it recover
 	@$(RUN) $@
 	@cat "$(TARGET)/recovery.md"
 
+# Make has a default for AS, the name of the assembler.
+test-fresh: ## Follow the README in a new, minimal Debian, as a user or with AS=root. Needs root and debootstrap
+	@tests/fresh/run.sh "$(if $(filter default,$(origin AS)),user,$(AS))"
+
 release-check: ## Build and pack the release artifacts, and test them. Publishes nothing
 	@RELEASE=yes $(RUN) release-check
 
@@ -121,6 +125,7 @@ test-c-host: ## The C library with every store, in programs that daemonize, bloc
 test-c-install: ## The installed C library, found by pkg-config and CMake
 test-python-web: ## The Python middleware, in real servers
 test-python-slow: ## The Python tests that are marked as slow: gunicorn, and installing for each Python version
+test-python-newest: ## `make test-python` with the same wheel on the newest stable Python
 test-python-postgres: ## The wheel with PostgreSQL: TLS and failures
 test-python-types: ## The type stubs, and programs written for released versions
 test-javascript-slow: ## The npm package: memory leaks, released programs, and the HTTP vectors in each framework
@@ -148,7 +153,10 @@ test-deploys: ## The stores while their clocks jump or the process is frozen, an
 test-leases: ## Python, Node.js and C workers share a concurrency limit, while some are killed
 test-databases: ## The examples of your own database, on SQLite, MariaDB and Memcached
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
-test-burst: ## The default deadline under bursts and delays. These six run last, and need an idle machine
+
+##@ The burst tests, which need an idle machine. `make test-all` runs them last
+
+test-burst: ## The default deadline under bursts and delays: all of these
 test-burst-rust: ## In Rust, with every store
 test-burst-python: ## In Python
 test-burst-javascript: ## In JavaScript
@@ -174,5 +182,5 @@ check-%:
 build-%:
 	@$(RUN) $@
 
-.PHONY: help demo demo-shared playground docs test test-all test-platforms test-recovery check tools fix fix-node library install npm version licenses release-check
+.PHONY: help demo demo-shared playground docs test test-all test-platforms test-recovery test-fresh check tools fix fix-node library install npm version licenses release-check
 include tests/rules.mk benches/rules.mk

@@ -79,7 +79,7 @@ def main() -> None:
         shutil.rmtree(COPY)
     copy_checkout()
     # With an older Python, pip would select older frameworks.
-    run(*CONDA_CREATE.split(), "--prefix", RUNTIMES, "python-gil", f"nodejs={newest_node_lts(datetime.date.today())}")
+    run(*CONDA_CREATE.split(), "--prefix", RUNTIMES, "python", f"nodejs={newest_node_lts(datetime.date.today())}")
     run("python", "--version")
     run("node", "--version")
     install_python_packages()

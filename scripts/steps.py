@@ -73,6 +73,9 @@ BUILDS = {
     # Two runs of pip must not change one environment at once.
     "build-venv-all": build(venv("venv", "python/requirements-all.txt"), "build-venv", follows="build-linters"),
     "build-older": build(venv("older", "python/tests/older/requirements.txt"), needs="venv"),
+    "build-newest-python": build(
+        f'PYTHON="{tools.NEWEST_PYTHON}"\n' + venv("newest", "python/requirements.txt"), needs="newest-python"
+    ),
     "build-wheel": build(
         f'"$BIN/python" scripts/pack_wheel.py {WHEELS}; {INSTALL_WHEEL}',
         "build-native build-venv",
@@ -166,6 +169,12 @@ REST = {
     "test-python-slow": Step(
         pytest("-m 'slow and not postgres'"), "build-wheel build-venv-all build-older", wants="redis-server"
     ),
+    "test-python-newest": Step(
+        f'BIN="$CARGO_TARGET_DIR/python/newest/bin"; "$BIN/python" --version; {INSTALL_WHEEL}\n'
+        + pytest("--ignore tests/web"),
+        "build-wheel build-newest-python",
+        wants="redis-server openssl",
+    ),
     "test-python-postgres": Step(
         pytest("-m postgres"), "build-wheel build-venv-all", "postgresql pgbouncer redis-server openssl"
     ),
@@ -234,7 +243,7 @@ REST = {
         "build-venv-all",
         linux_only=False,
     ),
-    "test-c-host": over_c('"$PYTHON" tests/c/host/run.py $ARGS', "cc redis-server postgresql"),
+    "test-c-host": over_c('"$PYTHON" tests/c/host/run.py $ARGS', "cc locales redis-server postgresql"),
     "test-c-install": over_c(unittest("tests/c"), "pkg-config cmake", linux_only=False),
     "test-command": Step(
         unittest("tests/released", "test_command.py")
@@ -243,11 +252,13 @@ REST = {
         + unittest("tests/docs", "test_demo.py"),
         "build-native",
     ),
-    "test-model": Step(unittest("tests/reference")),
-    "test-scripts": Step(unittest("scripts") + unittest("benches") + unittest("tests/recovery"), needs="cargo cc"),
+    "test-model": Step(unittest("tests/reference"), needs="cc"),
+    "test-scripts": Step(
+        unittest("scripts") + unittest("benches") + unittest("tests/recovery"), "build-venv", "cargo cc node"
+    ),
 }
 
-# These test the default deadline in real time.
+# These test the default deadline in real time. They need an idle machine, so no publishing workflow waits for them.
 BURST = {
     "test-burst-rust": Step(
         ignored("burst", options="--threads 1"),
@@ -272,9 +283,8 @@ BURST = {
         "redis-server postgresql",
         runs_alone=True,
     ),
-    "test-cluster": Step('"$RATELIMIT_BUILT/example-cluster"', "build-examples", runs_alone=True),
+    "test-cluster": Step('"$CARGO_TARGET_DIR/debug/example-cluster"', "build-examples", runs_alone=True),
 }
-REST |= BURST
 
 PLATFORMS = {
     "test-windows-node": on_platform("windows-node", "wine mingw rust-windows micromamba", "build-javascript"),
@@ -425,7 +435,7 @@ FORMAT = build(
     "cargo rustfmt node",
 )
 
-STEPS = {**BUILDS, **TEST, **REST, **PLATFORMS, **LATEST, **CHECK, **PACKAGES, "format": FORMAT}
+STEPS = {**BUILDS, **TEST, **REST, **BURST, **PLATFORMS, **LATEST, **CHECK, **PACKAGES, "format": FORMAT}
 GROUPS = {
     "test": list(TEST),
     "test-rest": list(REST),
@@ -438,6 +448,6 @@ GROUPS = {
         *PACKAGES,
         *["test-c", "test-c-static", "test-c-header", "test-c-host", "test-c-install", "test-command"],
         *["test-python", "test-python-slow", "test-javascript", "test-javascript-slow", "test-javascript-package"],
-        *["test-burst-python", "test-burst-javascript"],
+        *BURST,
     ],
 }

@@ -41,11 +41,9 @@ class Runner(unittest.TestCase):
             result = run(a=Step(f"{line}\necho on")).results["a"]
             self.assertEqual((result.state, result.output), ("FAILED", "on\n"), line)
 
-    def test_a_failed_rust_test_is_shown_although_other_output_follows(self) -> None:
-        report = ["failures:", "left: 1", "failures:", "a_test", "test result: FAILED"]
-        script = "".join(f"echo '{line}'\n" for line in report) + "seq 100; false"
-        self.assertEqual(run(a=Step(script)).results["a"].excerpt(), report)
-        self.assertEqual(run(a=Step("seq 100; false")).results["a"].excerpt()[-1], "100")
+    def test_the_passes_of_a_failed_step_are_counted(self) -> None:
+        done = run(a=Step("echo '2 failed, 3396 passed, 40 skipped in 90.12s'; false"), b=Step("echo 3 passed; false"))
+        self.assertEqual(done.summary(is_strict=False)[1:], (3399, 3))
 
     def test_in_ci_the_output_ends_with_the_cause_of_each_failure(self) -> None:
         with (
@@ -95,6 +93,15 @@ class Runner(unittest.TestCase):
         attempt.assert_not_called()
         self.assertRegex(line, r"^(sudo apt-get|brew) install .*a b$")
 
+    def test_of_two_names_for_a_package_the_one_that_apt_offers_is_installed(self) -> None:
+        for description, expected in (("Package: old", "old more"), ("", "new more")):
+            with (
+                mock.patch.dict(tools.TOOLS, renamed=tools.Tool("old|new more")),
+                mock.patch("shutil.which", return_value="found"),
+                mock.patch.object(tools, "shell", return_value=mock.Mock(stdout=description)),
+            ):
+                self.assertEqual(tools.packages("renamed"), expected)
+
     def test_an_old_python_and_windows_are_told_what_to_use(self) -> None:
         script = str(tools.ROOT / "scripts/run.py")
         for patch, advice in (
@@ -106,7 +113,7 @@ class Runner(unittest.TestCase):
 
     def test_make_lists_every_test_and_every_tool_is_known(self) -> None:
         listed = re.findall(r"^(test-[a-z-]+): ##", (tools.ROOT / "Makefile").read_text(), re.MULTILINE)
-        groups = ["test-all", "test-rest", "test-burst", "test-platforms"]
-        self.assertEqual(set(listed), {*steps.TEST, *steps.REST, *steps.PLATFORMS, *groups, "test-recovery"})
+        others = ["test-all", "test-rest", "test-burst", "test-platforms", "test-recovery", "test-fresh"]
+        self.assertEqual(set(listed), {*steps.TEST, *steps.REST, *steps.BURST, *steps.PLATFORMS, *others})
         for step in steps.STEPS.values():
             self.assertLessEqual(set(f"{step.needs} {step.wants}".split()), set(tools.TOOLS))

@@ -61,8 +61,18 @@ class Selection(unittest.TestCase):
                 self.assertEqual(found, [], f"remove `test = false` from {package['manifest_path']}")
 
     def test_a_step_runs_each_directory_of_javascript_tests(self) -> None:
-        scripts = [step.script for step in (steps.TEST | steps.REST | steps.PACKAGES).values()]
+        scripts = [step.script for step in (steps.TEST | steps.REST | steps.BURST | steps.PACKAGES).values()]
         files = subprocess.check_output(["git", "ls-files", "*.test.mjs"], cwd=ROOT / "node/test", text=True).split()
         self.assertTrue(files)
         for directory in {Path(file).parts[0] for file in files}:
             self.assertIn(recipes.node_test(directory), scripts)
+
+    def test_the_burst_tests_run_before_a_release_but_no_publishing_workflow_waits_for_them(self) -> None:
+        def steps_in(name: str) -> set[str]:
+            words = re.findall(r"[a-z-]+", (ROOT / name).read_text())
+            return {step for word in words for step in steps.GROUPS.get(word, [word])}
+
+        self.assertLessEqual(set(steps.BURST), set(steps.GROUPS["release-check"]))
+        self.assertLessEqual(set(steps.BURST), steps_in(".ci/run"))
+        for workflow in ("npm", "python", "release-gate", "test"):
+            self.assertEqual(steps_in(f".github/workflows/{workflow}.yml") & {*steps.BURST, "test-all"}, set())

@@ -20,6 +20,7 @@ class Tool:
     """A tool and its packages."""
 
     apt: str = ""
+    """Its packages on Debian and Ubuntu. Of `a|b`, the first one that the system offers is installed."""
     brew: str = ""
     probe: str = ""
     """A command that succeeds if the tool is there. Without one, the tool's name is looked for on the PATH."""
@@ -32,7 +33,7 @@ class Tool:
 
 def with_libraries(probe: str, apt: str, brew: str = "") -> Tool:
     """Describes a tool whose libraries, on Debian and Ubuntu, are packages of the system."""
-    documented = " ".join(f"/usr/share/doc/{package}" for package in apt.split())
+    documented = " ".join(f"/usr/share/doc/{package}" for package in apt.split() if "|" not in package)
     return Tool(apt, brew, f"{probe} && {{ ! command -v dpkg || ls -d {documented}; }}")
 
 
@@ -52,6 +53,7 @@ NEW_NODE = "node -e 'const [a, b] = process.versions.node.split(`.`); process.ex
 NODE_WITH_SQLITE = " || ".join(
     f'"{node}" --require node:sqlite --print process.execPath' for node in ("node", UNPACKED / "node-sqlite/bin/node")
 )
+NEWEST_PYTHON = UNPACKED / "newest-python/bin/python"
 HAS_POSTGRES = "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb"
 SANITIZES = "echo 'int main(void) { return 0; }' | clang -fsanitize=address,undefined -x c - -o /dev/null"
 CONDA_CREATE = "micromamba create --quiet --yes --override-channels --channel conda-forge"
@@ -70,8 +72,9 @@ TOOLS = {
     "gcc-arm64": Tool("gcc-aarch64-linux-gnu libc6-dev-arm64-cross", probe="command -v aarch64-linux-gnu-gcc"),
     "go": Tool("golang-go", "go"),
     "javac": Tool("default-jdk-headless", "openjdk"),
-    # OpenResty's LuaJIT is the one that nginx's module needs.
-    "luajit": with_libraries("luajit -v && nginx -v", "luajit2 lua-cjson nginx libnginx-mod-http-lua"),
+    "locales": Tool("locales", probe="ls /usr/share/i18n/locales/tr_TR"),
+    # nginx's module needs OpenResty's LuaJIT, which is luajit2 in Debian 12 and luajit in Debian 13.
+    "luajit": with_libraries("luajit -v && nginx -v", "luajit2|luajit lua-cjson nginx libnginx-mod-http-lua"),
     # Only the server's program: mariadb-server would also create a database and a system service.
     "mariadbd": Tool("mariadb-server-core", "mariadb"),
     "maven": with_libraries("command -v mvn", JAVA, "maven"),
@@ -80,6 +83,7 @@ TOOLS = {
     "mingw": Tool("gcc-mingw-w64-x86-64-win32", probe="command -v x86_64-w64-mingw32-gcc"),
     "mongod": Tool(conda="mongodb=8", advice="MongoDB, or micromamba to install it"),
     "musl-gcc": Tool("musl-tools"),
+    "newest-python": Tool(probe=f'ls "{NEWEST_PYTHON}"', conda="python", advice="micromamba, to install Python"),
     "node": Tool("", "node", f"{NEW_NODE} && command -v npm", advice="Node.js 20.19 or later from https://nodejs.org"),
     "node-sqlite": Tool(probe=NODE_WITH_SQLITE, conda="nodejs=24", advice="Node.js 22.13, or micromamba to install it"),
     "nutcracker": Tool("nutcracker", "nutcracker"),
@@ -133,8 +137,19 @@ def missing(names: Iterable[str]) -> list[str]:
     return sorted({name for name in names if not has(name)})
 
 
+def offered(alternatives: str) -> str:
+    """Returns the first of the packages in `a|b` that apt offers, or else the last."""
+    *preferred, last = alternatives.split("|")
+    for package in preferred:
+        if shell(f"apt-cache show {package}").stdout:
+            return package
+    return last
+
+
 def packages(name: str) -> str:
-    return TOOLS[name].apt if shutil.which("apt-get") else TOOLS[name].brew if sys.platform == "darwin" else ""
+    if shutil.which("apt-get"):
+        return " ".join(map(offered, TOOLS[name].apt.split()))
+    return TOOLS[name].brew if sys.platform == "darwin" else ""
 
 
 def command_for(names: Iterable[str]) -> str:
@@ -193,9 +208,9 @@ def install(names: list[str], is_asked_for: bool = False) -> None:
             attempt(f'{CONDA_CREATE} --prefix "{UNPACKED}/{name}" {TOOLS[name].conda}')
     packaged = [name for name in missing(names) if packages(name) and not is_backport(name)]
     if packaged and (is_asked_for or (os.geteuid() == 0 and shutil.which("apt-get"))):
-        print(command_for(packaged), flush=True)
         if shutil.which("apt-get"):
             attempt(f"{as_root()}apt-get update")
+        print(command_for(packaged), flush=True)
         # One package that this system lacks must not keep the others away.
         if not attempt(command_for(packaged)):
             for name in packaged:

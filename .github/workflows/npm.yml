@@ -28,7 +28,7 @@ jobs:
       RELEASE: "yes"
       TESTS: >-
         test-javascript test-javascript-stores test-javascript-slow test-javascript-package
-        test-runtimes test-wasi test-burst-javascript
+        test-runtimes test-wasi
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7

@@ -1,4 +1,5 @@
 # Runs the tests for every push and pull request, and before a release.
+# It leaves out the burst tests: they need an idle machine, and a shared runner is not one.
 name: test
 
 on:
@@ -38,7 +39,7 @@ jobs:
           TESTS: >-
             test-rust test-rust-slow test-redis-others test-postgres test-c-static test-c-header test-c-install test-command
             test-python-web test-python-slow test-python-types test-javascript-slow test-javascript-stores
-            test-javascript-package test-web test-scripts test-burst
+            test-javascript-package test-web test-scripts
         run: |
           make tools FOR="$TESTS"
           xargs python3 scripts/run.py <<<"$TESTS"

@@ -1,0 +1,56 @@
+#!/usr/bin/env bash
+# Creates the system and runs follow-readme.sh in it. run.sh calls this in new mount and PID namespaces.
+#
+#     create.sh DIRECTORY user|root RUSTUP TOOLCHAIN
+set -euo pipefail
+system=$1 account=$2 rustup=$3 toolchain=$4
+home=/home/$account
+umask 022
+
+inside() {
+  chroot "$system" env --ignore-environment PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"
+}
+
+echo "== Creating a minimal Debian stable"
+debootstrap --variant=minbase --include=ca-certificates stable "$system"
+
+# No directory of the host is mounted. debootstrap has created the device files.
+mount --bind "$system" "$system"
+mount --types proc proc "$system/proc"
+mount --bind --read-only "$system/proc/sys" "$system/proc/sys"
+mount --types sysfs --read-only sysfs "$system/sys"
+mount --types devpts --options newinstance,ptmxmode=0666 devpts "$system/dev/pts"
+mount --types tmpfs tmpfs "$system/dev/shm"
+
+# The system shares the host's network, so its packages must not start their services.
+printf '#!/bin/sh\nexit 101\n' >"$system/usr/sbin/policy-rc.d"
+chmod +x "$system/usr/sbin/policy-rc.d"
+printf '127.0.0.1 localhost %s\n' "$(uname -n)" >"$system/etc/hosts"
+if [ -d /usr/local/share/ca-certificates ]; then
+  cp --recursive --dereference /usr/local/share/ca-certificates "$system/usr/local/share"
+  inside update-ca-certificates
+fi
+
+if [ "$account" = root ]; then
+  mkdir "$system$home"
+else
+  inside apt-get install --quiet=2 --yes --no-install-recommends sudo >/dev/null
+  inside useradd --create-home "$account"
+  echo "$account ALL=(ALL) NOPASSWD: ALL" >"$system/etc/sudoers.d/$account"
+fi
+
+echo "== Copying Rust and the last commit"
+copy=$home/.rustup/toolchains/$(basename "$toolchain")
+mkdir --parents "$system$copy" "$system$home/.cargo/bin"
+tar --create --directory "$toolchain" --exclude ./share/doc . | tar --extract --directory "$system$copy"
+cp --dereference "$rustup" "$system$home/.cargo/bin/rustup"
+for program in cargo cargo-clippy cargo-fmt clippy-driver rustc rustdoc rustfmt; do
+  ln --symbolic rustup "$system$home/.cargo/bin/$program"
+done
+git bundle create --quiet "$system$home/ratelimit.bundle" HEAD
+cp follow-readme.sh "$system$home"
+inside chown --recursive "$account:" "$home"
+
+inside setpriv --reuid "$account" --regid "$account" --init-groups \
+  env --chdir="$home" HOME="$home" USER="$account" PATH="$home/.cargo/bin:/usr/bin" \
+  bash follow-readme.sh "$(basename "$toolchain")"
