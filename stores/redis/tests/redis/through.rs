@@ -81,7 +81,7 @@ async fn a_call_is_sent_again_only_if_the_script_did_not_run() {
     let failure = take(&backend, "NOSCRIPT").await.unwrap_err();
     assert!(failure.is_busy() && !failure.cause().contains("NOSCRIPT") && texts() == 2, "{failure:?}");
     server.run("CONFIG SET maxmemory 0");
-    // Since Redis 7.2, the client's own `CLIENT SETINFO` at its login has counted as NOPERM too.
+    // The client sends `CLIENT SETINFO` when it connects, which Redis 7.2 and later also reject with NOPERM.
     server.run("CONFIG RESETSTAT");
     server.run("ACL SETUSER limits -evalsha");
     assert_eq!((take(&backend, "ada").await, take(&backend, "ada").await), (Ok(4), Ok(3)));
