@@ -13,6 +13,15 @@ const LAYERS: [(&str, &[&str]); 3] = [
     ("limiter", &["config", "limiter", "operation", "queue", "quota", "records", "saved", "store_only", "usage"]),
 ];
 
+/// The modules of the driver, from the bottom up. Each of them is listed, so that a new one gets a layer.
+const DRIVER_LAYERS: [&[&str]; 5] = [
+    &["call", "error", "names", "query", "settings", "timeout"],
+    &["health"],
+    &["backend"],
+    &["request", "supervisor"],
+    &["calls"],
+];
+
 /// What core does not use: it does no I/O and starts nothing.
 const OUTSIDE: [&str; 6] = ["env", "fs", "io", "net", "process", "thread"];
 /// The module that may name threads: a waiting lock yields.
@@ -36,11 +45,14 @@ const CRATES: [&str; 8] = [
 ];
 
 const CORE: &str = "core/src/";
+const DRIVER_ROOT: &str = "core/src/driver/mod.rs";
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
     let exports = tree.get("core/src/lib.rs").map(|file| exports(&file.text)).unwrap_or_default();
     let modules = tree.under("core/src").filter(|file| file.extension() == "rs" && file.path != "core/src/lib.rs");
     let mut found: Vec<Finding> = modules.flat_map(|file| check_module(file, &exports)).collect();
+    let driver = tree.under("core/src/driver").filter(|file| file.extension() == "rs" && file.path != DRIVER_ROOT);
+    found.extend(driver.flat_map(check_driver_module));
     found.extend(check_crates(tree));
     found
 }
@@ -94,6 +106,34 @@ fn check_module(file: &SourceFile, exports: &BTreeMap<String, String>) -> Vec<Fi
             "time is an argument: only the clock reads it".to_owned()
         } else {
             continue;
+        };
+        found.push(Finding::new(&file.path, path.line, says));
+    }
+    found
+}
+
+fn driver_layer(module: &str) -> Option<usize> {
+    DRIVER_LAYERS.iter().position(|modules| modules.contains(&module))
+}
+
+fn check_driver_module(file: &SourceFile) -> Vec<Finding> {
+    let module = module_of(&file.path);
+    let name = &module[1];
+    let Some(own) = driver_layer(name) else {
+        return vec![Finding::new(&file.path, 0, format!("{name} has no layer: add it to DRIVER_LAYERS in xtask"))];
+    };
+    // `check_module` reports a file that is not Rust.
+    let Ok(stream) = rust::tokens(&file.text) else {
+        return Vec::new();
+    };
+    let mut found = Vec::new();
+    for path in rust::paths(stream, &module) {
+        let segments: Vec<&str> = path.segments.iter().map(String::as_str).collect();
+        let ["crate", "driver", target, ..] = segments[..] else { continue };
+        let says = match driver_layer(target) {
+            Some(layer) if layer <= own => continue,
+            Some(_) => format!("the driver's {name} imports {target} from above it"),
+            None => format!("the driver's {name} imports the re-export {target}: import it from its module"),
         };
         found.push(Finding::new(&file.path, path.line, says));
     }
@@ -164,6 +204,18 @@ mod tests {
     fn the_limiter_and_the_queue_do_not_import_the_driver() {
         assert_eq!(says("core/src/limiter/quotas.rs", "use crate::driver::Call;").len(), 1);
         assert_eq!(says("core/src/queue/caller.rs", "use crate::driver::Call;").len(), 1);
+    }
+
+    #[test]
+    fn imports_within_the_driver_point_down() {
+        let expected = ["the driver's health imports supervisor from above it"];
+        assert_eq!(says("core/src/driver/health/load.rs", "use crate::driver::supervisor::Supervisor;"), expected);
+        assert_eq!(says("core/src/driver/health/mod.rs", "use super::supervisor::Supervisor;"), expected);
+        assert_eq!(says("core/src/driver/backend/mod.rs", "use crate::driver::Supervisor;").len(), 1);
+        assert_eq!(says("core/src/driver/unlisted.rs", "").len(), 1);
+        assert!(
+            says("core/src/driver/request/mod.rs", "use crate::driver::{health::Health, supervisor::A};").is_empty()
+        );
     }
 
     #[test]
