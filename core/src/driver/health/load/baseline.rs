@@ -1,7 +1,9 @@
 //! A server's latency without a queue, including its jitter.
 //!
-//! It takes the maximum latency of each run of replies, and keeps the lowest of those.
+//! It takes the maximum latency of each run of replies, and keeps the lowest of those. The minimum of single replies
+//! would make the jitter of a distant server look like a queue.
 
+/// The length of a run: enough replies to include the usual jitter.
 const RUN_REPLIES: u32 = 32;
 
 #[derive(Default)]

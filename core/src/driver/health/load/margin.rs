@@ -1,16 +1,18 @@
-//! The time that a check must have left when it leaves a store's queue in this process.
+//! The *margin*: the time that a check must have left when it leaves a store's queue in this process.
 //!
-//! A FIFO queue that overflows sends each request in its last millisecond, so that every reply is late.
+//! A FIFO queue that overflows sends each request in its last millisecond, so that every reply is late. With a margin,
+//! requests expire in the queue earlier, and those that are sent still have time for a round trip.
 
-use super::Position;
+use super::Admitted;
 use super::period::Period;
+use super::ratios::{EXPIRED_AGE, MARGIN_SLACK, MAX_MARGIN};
 
 /// The margin shrinks by 1 ms per this interval, so it tracks the slowest recent requests and recovers from a stall.
 const DECAY_MS: u64 = 8;
 
 #[derive(Default)]
 pub(super) struct Margin {
-    /// While requests expire in the queue.
+    /// The period in which requests expire in the queue.
     overflow: Period,
     margin_ms: u64,
     measured_ms: u64,
@@ -26,9 +28,9 @@ impl Margin {
         self.margin_ms.saturating_sub(now_ms.saturating_sub(self.measured_ms) / DECAY_MS)
     }
 
-    pub(super) fn not_sent(&mut self, request: &Position, now_ms: u64) {
-        // One that has not waited long was cancelled.
-        if request.age_ms(now_ms) < request.deadline_ms / 2 {
+    pub(super) fn not_sent(&mut self, request: &Admitted, now_ms: u64) {
+        let was_cancelled = request.age_ms(now_ms) < EXPIRED_AGE.of(request.deadline_ms);
+        if was_cancelled {
             return;
         }
         if self.overflow.includes(now_ms) {
@@ -38,13 +40,14 @@ impl Margin {
         }
     }
 
-    pub(super) fn replied(&mut self, request: &Position, is_late: bool, now_ms: u64) {
+    pub(super) fn replied(&mut self, request: &Admitted, is_late: bool, now_ms: u64) {
         if is_late {
             self.overflow.note_late_reply(request.age_ms(now_ms));
         }
-        // It has taken at least this long since it left the queue.
-        let Some(service_ms) = now_ms.checked_sub(request.send_until_ms) else { return };
-        let needed_ms = (service_ms + request.deadline_ms / 16).min(request.deadline_ms / 2);
+        // The store does not report when it sent the request. That was `send_until_ms` at the latest, which gives a lower
+        // bound for the round trip.
+        let Some(round_trip_ms) = now_ms.checked_sub(request.send_until_ms) else { return };
+        let needed_ms = (round_trip_ms + MARGIN_SLACK.of(request.deadline_ms)).min(MAX_MARGIN.of(request.deadline_ms));
         if needed_ms >= self.decayed_ms(now_ms) {
             self.margin_ms = needed_ms;
             self.measured_ms = now_ms;

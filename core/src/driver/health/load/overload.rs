@@ -1,10 +1,14 @@
-//! Whether a server is overloaded, and not merely slow or distant: only then does a shorter backlog make it faster.
+//! The detection of an overload: its start, and its end.
+//!
+//! Only an overloaded server gets faster with a shorter backlog. One that is merely slow or distant does not, so shedding
+//! would only keep it from counting. A growing latency tells the two apart.
 
-use super::Position;
+use super::Admitted;
 use super::period::Period;
+use super::ratios::{FLOOD_FACTOR, HIGH_LATENCY, QUEUE_DELAY, STANDING_QUEUE, USELESS_SHEDDING_FACTOR};
 use super::wave::Wave;
 
-/// An overload starts after this many late replies in consecutive waves, if their latency grows.
+/// An overload starts after this many late replies in consecutive waves, if their latency grows. Fewer can be a blip.
 const MIN_LATE_REPLIES: u32 = 8;
 /// A queue that is full, or that rollbacks keep from draining, does not grow. So shedding is also tried once after this
 /// many deadlines of late replies.
@@ -15,23 +19,24 @@ pub(super) struct Overload {
     period: Period,
     /// The replies that started the period.
     first_wave: Wave,
-    /// The checks since then.
+    /// The checks that were shed and admitted since the period started.
     shed: u64,
     admitted: u64,
     /// Set if only one key has been slow. That may be a locked row, so other keys are not shed.
     only_key: Option<u64>,
-    /// Since when every wave has taken most of its deadline.
+    /// The start of the current run of waves with a high latency.
     slow_since_ms: Option<u64>,
     late_streak: Option<LateStreak>,
 }
 
+/// Consecutive waves that each had a late reply.
 struct LateStreak {
     replies: u32,
     only_key: Option<u64>,
     min_latency_ms: u64,
-    /// By how much the latency must grow to show a queue. That of a slow server is steady, and after a stall it falls.
+    /// By how much the latency must grow to show a queue. A slow server's latency is steady, and after a stall it falls.
     growth_ms: u64,
-    /// `None` once the streak has started a period.
+    /// When shedding is tried although the latency has not grown. `None` once the streak has started a period.
     trial_at_ms: Option<u64>,
 }
 
@@ -49,7 +54,7 @@ impl Overload {
     }
 
     /// Replies can be too late for anyone to read them, so a timeout is a sign of a long queue too.
-    pub(super) fn timed_out(&mut self, request: &Position, now_ms: u64) {
+    pub(super) fn timed_out(&mut self, request: &Admitted, now_ms: u64) {
         if self.period.includes(now_ms) {
             self.period.prolong(request.deadline_ms, now_ms);
         }
@@ -57,12 +62,10 @@ impl Overload {
 
     /// Records a wave that has ended.
     pub(super) fn observe(&mut self, wave: &Wave, has_queue: bool) {
-        // While it is needed, shedding keeps the latency near three quarters of the deadline. A burst gets there only for
-        // a moment.
-        if wave.latency_ms >= wave.deadline_ms * 2 / 3 {
+        if wave.latency_ms >= HIGH_LATENCY.of(wave.deadline_ms) {
             let since_ms = *self.slow_since_ms.get_or_insert(wave.began_ms);
             self.end_if_useless(wave);
-            if has_queue && wave.began_ms >= since_ms + wave.deadline_ms / 3 {
+            if has_queue && wave.began_ms >= since_ms + STANDING_QUEUE.of(wave.deadline_ms) {
                 self.prolong(wave);
             }
         } else {
@@ -75,11 +78,14 @@ impl Overload {
         }
     }
 
+    /// Ends the period if the latency is still high with a much shorter backlog, because then the server is only slow.
     fn end_if_useless(&mut self, wave: &Wave) {
-        // An overloaded server keeps its throughput with a shorter backlog. One that is only slow loses it.
-        let has_lost_throughput = 3 * wave.backlog < self.first_wave.replies_in(wave.latency_ms);
-        if self.period.includes(wave.began_ms) && has_lost_throughput && 3 * wave.backlog < self.first_wave.backlog {
+        let has_short_backlog = USELESS_SHEDDING_FACTOR * wave.backlog < self.first_wave.backlog;
+        // The server now answers `backlog` requests in `latency_ms`. This compares that with the start of the period.
+        let has_lost_throughput = USELESS_SHEDDING_FACTOR * wave.backlog < self.first_wave.replies_in(wave.latency_ms);
+        if self.period.includes(wave.began_ms) && has_short_backlog && has_lost_throughput {
             self.period = Period::default();
+            // The same streak starts another period only if its latency grows by as much again.
             if let Some(streak) = &mut self.late_streak {
                 streak.growth_ms = wave.latency_ms;
             }
@@ -87,8 +93,9 @@ impl Overload {
     }
 
     fn prolong(&mut self, wave: &Wave) {
-        // A slow server cannot explain so much shedding, and even a second without it would queue many seconds of work.
-        if self.period.includes(wave.began_ms) && self.shed > 2 * self.admitted {
+        // In a flood, one second without shedding would queue many seconds of work, so the period's cap moves too.
+        let is_flood = self.shed > FLOOD_FACTOR * self.admitted;
+        if self.period.includes(wave.began_ms) && is_flood {
             self.period.start(wave.deadline_ms, wave.began_ms);
         } else {
             self.period.prolong(wave.deadline_ms, wave.began_ms);
@@ -98,12 +105,13 @@ impl Overload {
         }
     }
 
+    /// Adds a wave to the streak, and starts a period if the streak shows an overload.
     fn count_late_replies(&mut self, wave: &Wave) {
         let streak = self.late_streak.get_or_insert(LateStreak {
             replies: 0,
             only_key: wave.slowest_key,
             min_latency_ms: wave.latency_ms,
-            growth_ms: wave.deadline_ms / 8,
+            growth_ms: QUEUE_DELAY.of(wave.deadline_ms),
             trial_at_ms: Some(wave.began_ms + TRIAL_DEADLINES * wave.deadline_ms),
         });
         streak.replies = streak.replies.saturating_add(wave.late_replies);
