@@ -163,10 +163,10 @@ impl<T: Send + 'static> Wait<T> {
     fn poll(&self, waker: &Waker, limiter: &WaitGuard) -> Option<Step<WaitResult<T>>> {
         let mut slot = lock(&self.call);
         let call = slot.as_mut()?;
-        let result = match catch_unwind(AssertUnwindSafe(|| call.poll(waker).answer())) {
-            Ok(Err(_)) if limiter.is_freed() => Err(WaitError::Closed.into()),
-            Ok(Err(step)) => return Some(step),
-            Ok(Ok(result)) => result.map_err(Failure::from),
+        let result = match catch_unwind(AssertUnwindSafe(|| call.poll(waker))) {
+            Ok(Step::Sleep(_)) if limiter.is_freed() => Err(WaitError::Closed.into()),
+            Ok(Step::Sleep(wait_ms)) => return Some(Step::Sleep(wait_ms)),
+            Ok(Step::Done(result)) => result.map_err(Failure::from),
             Err(payload) => Err(Failure::of_panic(&*payload)),
         };
         *slot = None;

@@ -24,9 +24,11 @@ struct Converted<T, U>(driver::Call<Result<T, CallError>>, fn(T) -> U);
 
 impl<T: Send + 'static, U: for<'py> IntoPyObject<'py>> PollCall for Converted<T, U> {
     fn poll(&mut self, py: Python<'_>, waker: &Waker) -> PyResult<Step<Py<PyAny>>> {
-        match self.0.poll(waker).answer() {
-            Ok(result) => self.1(result.map_err(|error| raise_call(py, &error))?).into_py_any(py).map(Step::Done),
-            Err(step) => Ok(step),
+        match self.0.poll(waker) {
+            Step::Done(result) => {
+                self.1(result.map_err(|error| raise_call(py, &error))?).into_py_any(py).map(Step::Done)
+            }
+            Step::Sleep(wait_ms) => Ok(Step::Sleep(wait_ms)),
         }
     }
 }

@@ -7,7 +7,7 @@ use super::store::sooner;
 use super::view::{AcquireResult, Acquired, Outcome, View};
 use super::waiter::Waiter;
 use crate::decision::{DecidedBy, Decision, Kind};
-use crate::driver::{Call, Failure, OnFailure, Step, Work};
+use crate::driver::{Call, Failure, OnFailure, Sleep, Work};
 use crate::key::KeyRef;
 use crate::queue::error::WaitError;
 use alloc::sync::Arc;
@@ -50,7 +50,7 @@ pub(super) fn acquire(view: &Arc<View>, key: KeyRef<'_>, timeout_ms: u64) -> Cal
 }
 
 impl Work<AcquireResult> for Acquire {
-    fn poll(&mut self, waker: &Waker) -> Result<AcquireResult, Step<AcquireResult>> {
+    fn poll(&mut self, waker: &Waker) -> Result<AcquireResult, Sleep> {
         let view = Arc::clone(&self.waiter.view);
         if view.store().is_inherited() {
             return Ok(Err(WaitError::Closed.into()));
@@ -85,13 +85,13 @@ impl Work<AcquireResult> for Acquire {
                 Err(error) => Ok(Err(error.into())),
             };
         }
-        Err(Step::Sleep(self.sleep_ms(left_ms)))
+        Err(Sleep(self.sleep_ms(left_ms)))
     }
 }
 
 impl Acquire {
     /// Starts an attempt if one is due, or continues it. Returns its outcome and duration when it has ended.
-    fn poll_attempt(&mut self, left_ms: u64, waker: &Waker) -> Result<Option<(Outcome, u64)>, Step<AcquireResult>> {
+    fn poll_attempt(&mut self, left_ms: u64, waker: &Waker) -> Result<Option<(Outcome, u64)>, Sleep> {
         let view = Arc::clone(&self.waiter.view);
         if let Some(until_ms) = self.next_attempt_ms(left_ms) {
             if !view.store().is_in_memory() && left_ms > 0 && view.store().steady_ms() < until_ms {

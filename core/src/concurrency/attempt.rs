@@ -3,7 +3,7 @@
 use super::grants::{Grant, Grants, Receipt};
 use super::view::{Outcome, View, denied};
 use crate::decision::DecidedBy;
-use crate::driver::{Step, StoreRequest};
+use crate::driver::{Sleep, StoreRequest};
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use alloc::sync::Arc;
 use core::mem;
@@ -49,8 +49,8 @@ impl Attempt {
         Attempt { view, key, put: Some((request, receipt)), timeout_ms, sent_ms, began_ms, is_second_try }
     }
 
-    pub(super) fn poll<T>(&mut self, waker: &Waker) -> Result<Outcome, Step<T>> {
-        let Some((request, receipt)) = &mut self.put else { return Err(Step::Sleep(None)) };
+    pub(super) fn poll(&mut self, waker: &Waker) -> Result<Outcome, Sleep> {
+        let Some((request, receipt)) = &mut self.put else { return Err(Sleep(None)) };
         let result = request.poll(waker)?;
         let mut receipt = *receipt;
         let (view, key) = (&self.view, self.key.as_key());

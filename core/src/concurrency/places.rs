@@ -10,7 +10,7 @@ use super::store::Store;
 use super::try_acquire::try_acquire;
 use super::view::{AcquireResult, View};
 use crate::decision::Decision;
-use crate::driver::{Call, CallError, Operation, Query, Reply, Step, StoreRequest, Supervisor, Work};
+use crate::driver::{Call, CallError, Operation, Query, Reply, Sleep, StoreRequest, Supervisor, Work};
 use crate::key::KeyRef;
 use crate::queue::timeout_ms;
 use alloc::string::String;
@@ -157,7 +157,7 @@ struct Count {
 }
 
 impl Work<u32> for Count {
-    fn poll(&mut self, waker: &Waker) -> Result<u32, Step<u32>> {
+    fn poll(&mut self, waker: &Waker) -> Result<u32, Sleep> {
         let peek = self.peek.poll(waker)?.ok().map(Reply::decision);
         let Some(peek) = peek.filter(Decision::is_allowed) else { return Ok(self.own) };
         // Until its next renewal, a degraded cluster can miss a lease.

@@ -3,7 +3,7 @@
 use super::release_queue::{Delivery, Unconfirmed};
 use super::schedule::Schedule;
 use super::store::Store;
-use crate::driver::{Call, Failure, Step, StoreRequest, Work};
+use crate::driver::{Call, Failure, Sleep, StoreRequest, Work};
 use crate::key::{AsKey, KeyRef};
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -51,7 +51,7 @@ impl ReleaseRequest {
     }
 
     /// Returns the failure, if there is one. It runs no user code.
-    pub(super) fn poll<T>(&mut self, waker: &Waker) -> Result<Option<Failure>, Step<T>> {
+    pub(super) fn poll(&mut self, waker: &Waker) -> Result<Option<Failure>, Sleep> {
         let failure = self.request.poll(waker)?.err();
         if failure.is_some() && self.can_repeat() {
             let since_ms = self.store.steady_ms();
@@ -69,7 +69,7 @@ impl ReleaseRequest {
 pub(super) struct AwaitedRelease(pub(super) Option<ReleaseRequest>);
 
 impl Work<()> for AwaitedRelease {
-    fn poll(&mut self, waker: &Waker) -> Result<(), Step<()>> {
+    fn poll(&mut self, waker: &Waker) -> Result<(), Sleep> {
         let Some(sent) = self.0.as_mut().filter(|sent| !sent.store.is_inherited()) else { return Ok(()) };
         if let Some(failure) = sent.poll(waker)? {
             let effect = if sent.can_repeat() { "releases are delayed" } else { "releases may be lost" };
@@ -91,13 +91,13 @@ impl Drop for AwaitedRelease {
             let reader = Call::running(sent).finish(|_| pending::<()>());
             wide.backend().executor().spawn(Box::pin(reader), READ_MS.max(wide.settings().deadline_ms));
         } else {
-            let _ = sent.poll::<()>(Waker::noop());
+            let _ = sent.poll(Waker::noop());
         }
     }
 }
 
 impl Work<()> for ReleaseRequest {
-    fn poll(&mut self, waker: &Waker) -> Result<(), Step<()>> {
+    fn poll(&mut self, waker: &Waker) -> Result<(), Sleep> {
         ReleaseRequest::poll(self, waker).map(drop)
     }
 }

@@ -5,7 +5,7 @@ use super::pool::Pool;
 use super::schedule::{Claim, Schedule};
 use super::store::Store;
 use crate::decision::Decision;
-use crate::driver::{Reply, Step, StoreRequest};
+use crate::driver::{Reply, Sleep, StoreRequest};
 use crate::key::AsKey;
 use alloc::sync::Arc;
 use core::task::Waker;
@@ -46,7 +46,7 @@ impl Renewal {
         Some(Renewal { claim, sent_ms: now_ms, put })
     }
 
-    pub(super) fn poll(&mut self, pool: &Pool, schedule: &Arc<Schedule>, waker: &Waker) -> Result<(), Step<()>> {
+    pub(super) fn poll(&mut self, pool: &Pool, schedule: &Arc<Schedule>, waker: &Waker) -> Result<(), Sleep> {
         let Pool { store, ledger, releaser, .. } = pool;
         let key = self.claim.key.as_key();
         let result = self.put.poll(waker)?;

@@ -6,7 +6,7 @@ use super::renewal::{Renewal, next_renewal_ms};
 use super::resend::Resender;
 use super::schedule::Schedule;
 use super::store::sooner;
-use crate::driver::{Call, Step, Work};
+use crate::driver::{Call, Sleep, Work};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem;
@@ -32,7 +32,7 @@ pub(super) struct Renewer {
 }
 
 impl Work<()> for Renewer {
-    fn poll(&mut self, waker: &Waker) -> Result<(), Step<()>> {
+    fn poll(&mut self, waker: &Waker) -> Result<(), Sleep> {
         let store = &self.pool.store;
         if store.is_inherited() {
             return Ok(());
@@ -79,7 +79,7 @@ impl Renewer {
         let Renewer { pool, schedule, in_flight, .. } = self;
         let mut sleep_ms = None;
         let mut is_pending = |renewal: &mut Renewal| {
-            let Err(Step::Sleep(wait_ms)) = renewal.poll(pool, schedule, waker) else { return false };
+            let Err(Sleep(wait_ms)) = renewal.poll(pool, schedule, waker) else { return false };
             sleep_ms = sooner(sleep_ms, wait_ms);
             true
         };
@@ -110,7 +110,7 @@ impl Renewer {
         now_ms: u64,
         reply_ms: Option<u64>,
         resend_ms: Option<u64>,
-    ) -> Result<(), Step<()>> {
+    ) -> Result<(), Sleep> {
         let Renewer { pool, schedule, in_flight, .. } = self;
         let period_ms = next_renewal_ms(pool.store.lease_ms, true);
         let idle_ms = period_ms.min(MAX_IDLE_MS);
@@ -146,7 +146,7 @@ impl Renewer {
         let sleep_ms = sooner(sooner(reply_ms, resend_ms), renewal_ms).unwrap_or(u64::MAX).min(idle_ms);
         group.wakes_ms = now_ms + wait_ms;
         group.timer_ms = steady_ms + sleep_ms;
-        Err(Step::Sleep(Some(sleep_ms)))
+        Err(Sleep(Some(sleep_ms)))
     }
 }
 

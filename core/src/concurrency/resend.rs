@@ -5,7 +5,7 @@
 use super::release_request::ReleaseRequest;
 use super::schedule::Schedule;
 use super::store::{Store, sooner};
-use crate::driver::{Call, Step, Work};
+use crate::driver::{Call, Sleep, Work};
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -97,7 +97,7 @@ impl Resender {
 
     fn poll_in_flight(&mut self, waker: &Waker) -> Option<u64> {
         let mut sleep_ms = None;
-        self.in_flight.retain_mut(|sent| match sent.poll::<()>(waker) {
+        self.in_flight.retain_mut(|sent| match sent.poll(waker) {
             Ok(failure) => {
                 match failure {
                     None => self.answered += 1,
@@ -105,11 +105,10 @@ impl Resender {
                 }
                 false
             }
-            Err(Step::Sleep(wait_ms)) => {
+            Err(Sleep(wait_ms)) => {
                 sleep_ms = sooner(sleep_ms, wait_ms);
                 true
             }
-            Err(Step::Done(())) => false,
         });
         sleep_ms
     }
@@ -123,10 +122,10 @@ struct BackgroundResender {
 }
 
 impl Work<()> for BackgroundResender {
-    fn poll(&mut self, waker: &Waker) -> Result<(), Step<()>> {
+    fn poll(&mut self, waker: &Waker) -> Result<(), Sleep> {
         let sleep_ms = self.resender.poll(&self.store, &self.schedule, PER_ROUND, waker);
         self.has_ended = sleep_ms.is_none();
-        if self.has_ended { Ok(()) } else { Err(Step::Sleep(sleep_ms)) }
+        if self.has_ended { Ok(()) } else { Err(Sleep(sleep_ms)) }
     }
 }
 

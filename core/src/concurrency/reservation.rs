@@ -7,7 +7,7 @@ use super::grants::{Grants, hashed_id};
 use super::view::{View, WAIT_MS, denied};
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::driver::{
-    Call, CallError, Failure, LeaseAction, LeaseId, OnFailure, Query, Reply, Step, StoreRequest, StoredKey, Work,
+    Call, CallError, Failure, LeaseAction, LeaseId, OnFailure, Query, Reply, Sleep, StoreRequest, StoredKey, Work,
 };
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::queue::error::WaitError;
@@ -100,7 +100,7 @@ impl Command {
         self.phase = Phase::Sent(limiter.ask_store(query, self.ends_ms.saturating_sub(view.store().steady_ms())));
     }
 
-    fn poll<T>(&mut self, waker: &Waker) -> Result<Result<Reply, Failure>, Step<T>> {
+    fn poll(&mut self, waker: &Waker) -> Result<Result<Reply, Failure>, Sleep> {
         loop {
             match &mut self.phase {
                 // The caller was stalled, and by now another call may have used the ID.
@@ -109,7 +109,7 @@ impl Command {
                 }
                 Phase::Paused { until_ms } => match until_ms.saturating_sub(self.view.store().steady_ms()) {
                     0 => self.send(),
-                    left_ms => return Err(Step::Sleep(Some(left_ms))),
+                    left_ms => return Err(Sleep(Some(left_ms))),
                 },
                 Phase::Sent(request) => {
                     let result = request.poll(waker)?;
@@ -137,7 +137,7 @@ impl Drop for Command {
 struct Reserve(Command);
 
 impl Work<Result<Decision, CallError>> for Reserve {
-    fn poll(&mut self, waker: &Waker) -> Result<Result<Decision, CallError>, Step<Result<Decision, CallError>>> {
+    fn poll(&mut self, waker: &Waker) -> Result<Result<Decision, CallError>, Sleep> {
         if self.0.view.store().is_inherited() {
             return Ok(Err(WaitError::Closed.into()));
         }
@@ -163,7 +163,7 @@ impl Work<Result<Decision, CallError>> for Reserve {
 struct ReleaseReservation(Command);
 
 impl Work<Result<bool, CallError>> for ReleaseReservation {
-    fn poll(&mut self, waker: &Waker) -> Result<Result<bool, CallError>, Step<Result<bool, CallError>>> {
+    fn poll(&mut self, waker: &Waker) -> Result<Result<bool, CallError>, Sleep> {
         if self.0.view.store().is_inherited() {
             return Ok(Err(WaitError::Closed.into()));
         }

@@ -3,7 +3,7 @@
 use super::attempt::Attempt;
 use super::view::{AcquireResult, Outcome, View};
 use crate::decision::{DecidedBy, Decision, Kind};
-use crate::driver::{Call, Step, Work};
+use crate::driver::{Call, Sleep, Work};
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::queue::error::WaitError;
 use alloc::sync::Arc;
@@ -51,14 +51,14 @@ pub(super) fn try_acquire(view: &Arc<View>, key: KeyRef<'_>, may_repeat: bool) -
 }
 
 impl TryAcquire {
-    fn poll_attempt(&mut self, waker: &Waker) -> Result<Outcome, Step<AcquireResult>> {
+    fn poll_attempt(&mut self, waker: &Waker) -> Result<Outcome, Sleep> {
         let (view, key) = (&self.view, self.key.as_key());
         let until_ms = match &mut self.phase {
             Phase::Trying(attempt) => return attempt.poll(waker),
             Phase::Paused { until_ms } => *until_ms,
         };
         if let left_ms @ 1.. = until_ms.saturating_sub(view.store().steady_ms()) {
-            return Err(Step::Sleep(Some(left_ms)));
+            return Err(Sleep(Some(left_ms)));
         }
         // A free place belongs to the calls that wait for it.
         let position = view.ledger().rows.position(key, view.limit, u64::MAX);
@@ -85,14 +85,14 @@ impl TryAcquire {
 }
 
 impl Work<AcquireResult> for TryAcquire {
-    fn poll(&mut self, waker: &Waker) -> Result<AcquireResult, Step<AcquireResult>> {
+    fn poll(&mut self, waker: &Waker) -> Result<AcquireResult, Sleep> {
         if self.view.store().is_inherited() {
             return Ok(Err(WaitError::Closed.into()));
         }
         let outcome = self.poll_attempt(waker)?;
         if self.claim_repeat(&outcome) {
             self.phase = Phase::Paused { until_ms: self.view.store().steady_ms() + REPEAT_AFTER_MS };
-            return Err(Step::Sleep(Some(REPEAT_AFTER_MS)));
+            return Err(Sleep(Some(REPEAT_AFTER_MS)));
         }
         let was_busy = outcome.was_busy();
         Ok(self.view.count(self.view.decide(self.key.as_key(), u64::MAX, outcome), was_busy))

@@ -51,7 +51,7 @@ impl Backend for Direct {
 }
 
 fn result(call: &mut AllCall) -> Decisions {
-    call.poll(Waker::noop()).answer::<()>().unwrap().unwrap()
+    call.poll(Waker::noop()).into_result().unwrap().unwrap()
 }
 
 #[test]

@@ -96,7 +96,7 @@ fn run(are_remote: [bool; 3]) {
                     2 => {
                         let mut call = All::start_consume(parts, None);
                         let mut steps = (0..=digit(5, 4)).map(|_| (thread::yield_now(), call.poll(Waker::noop())).1);
-                        let result = steps.find_map(|step: Step<_>| step.answer::<()>().ok());
+                        let result = steps.find_map(|step: Step<_>| step.into_result().ok());
                         result.map(|result| result.unwrap().decisions).unwrap_or_default()
                     }
                     _ => All::start_consume(parts, None).wait().unwrap().decisions,

@@ -96,7 +96,7 @@ fn a_clock_that_moves_during_a_try_in_memory_does_not_delay_the_next_one() {
         let limiter = Limiter::from_config(Config::with_clock(&*policies, clock)).unwrap();
         assert!(limiter.check_at("ada", 0, 1).unwrap().is_allowed());
         let mut call = Member::Memory(Arc::new(limiter)).wait("ada".as_key(), 1, Some(Duration::from_secs(1)));
-        let decision = (0..10).find_map(|_| call.poll(Waker::noop()).answer::<()>().ok());
+        let decision = (0..10).find_map(|_| call.poll(Waker::noop()).into_result().ok());
         assert!(decision.is_some_and(|decision| decision.unwrap().is_allowed()), "after {jumps_after} readings");
     }
 }
@@ -122,7 +122,7 @@ fn a_call_behind_a_try_gives_up_only_when_that_is_denied() {
         }
         let (mut first, mut second) = (world.wait(1, 2 * HOUR_MS), world.wait(2, 30_000));
         let woken = Arc::new(Woken::default());
-        assert!(second.poll(&Arc::clone(&woken).into()).answer::<()>().is_err());
+        assert!(second.poll(&Arc::clone(&woken).into()).into_result().is_err());
         world.answer_all();
         let _ = first.poll(Waker::noop());
         assert_eq!(woken.0.load(Ordering::Relaxed), 1);

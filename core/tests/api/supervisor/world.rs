@@ -180,7 +180,7 @@ impl World {
 
 #[track_caller]
 pub(crate) fn done(call: &mut Check) -> Decision {
-    call.poll(Waker::noop()).answer::<()>().unwrap().unwrap()
+    call.poll(Waker::noop()).into_result().unwrap().unwrap()
 }
 
 /// Returns how long a call sleeps.

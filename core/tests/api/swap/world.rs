@@ -295,7 +295,7 @@ pub(crate) fn try_acquire(places: &Arc<Places>) -> Call<Result<Acquired, CallErr
 
 #[track_caller]
 pub(crate) fn done<T: 'static>(call: &mut Call<Result<T, CallError>>) -> T {
-    call.poll(Waker::noop()).answer::<()>().unwrap().unwrap()
+    call.poll(Waker::noop()).into_result().unwrap().unwrap()
 }
 
 /// Polls a call that has no result yet, and returns when it wants to be polled again.
