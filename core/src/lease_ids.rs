@@ -7,7 +7,7 @@ use crate::decision::{Decision, Kind};
 use crate::driver::{LeaseAction, LeaseId};
 use crate::error::MAX_NOW_MS;
 use crate::operation::Reply;
-use crate::record::{Reader, write_number};
+use crate::record_format::{Reader, write_number};
 use crate::records::{MAX_AHEAD_MS, RecordError, Unpacked};
 use alloc::vec::Vec;
 

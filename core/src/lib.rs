@@ -55,7 +55,7 @@ mod operation;
 mod policy;
 pub mod queue;
 mod quota;
-mod record;
+mod record_format;
 #[doc(hidden)]
 pub mod records;
 mod saved;

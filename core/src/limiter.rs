@@ -16,7 +16,7 @@ use crate::error::{Error, Field};
 use crate::key::{AsKey, KeyRef, SavedKey};
 use crate::policy::Policy;
 use crate::queue::{Permits, Queue};
-use crate::record::Record;
+use crate::record_format::Record;
 use crate::saved::RestoreError;
 use crate::table::{Request, Take};
 use alloc::sync::Arc;

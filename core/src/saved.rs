@@ -6,7 +6,7 @@ use crate::error::{Error, Field};
 use crate::key::SavedKey;
 use crate::limiter::Limiter;
 use crate::policy::Policy;
-use crate::record::{Reader, Record, Version, write_number};
+use crate::record_format::{Reader, Record, Version, write_number};
 use alloc::vec::Vec;
 use core::fmt;
 use sha2::{Digest, Sha256};

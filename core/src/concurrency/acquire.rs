@@ -4,7 +4,7 @@ use super::attempt::Attempt;
 use super::grants::Grants;
 use super::outage::{LONG_OUTAGE_MS, SHORT_OUTAGE_MS};
 use super::store::sooner;
-use super::view::{AcquireResult, Acquired, Outcome, View};
+use super::view::{AcquireResult, Acquired, AttemptOutcome, View};
 use super::waiter::Waiter;
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::driver::{Call, Failure, OnFailure, Sleep, Work};
@@ -91,7 +91,7 @@ impl Work<AcquireResult> for Acquire {
 
 impl Acquire {
     /// Starts an attempt if one is due, or continues it. Returns its outcome and duration when it has ended.
-    fn poll_attempt(&mut self, left_ms: u64, waker: &Waker) -> Result<Option<(Outcome, u64)>, Sleep> {
+    fn poll_attempt(&mut self, left_ms: u64, waker: &Waker) -> Result<Option<(AttemptOutcome, u64)>, Sleep> {
         let view = Arc::clone(&self.waiter.view);
         if let Some(until_ms) = self.next_attempt_ms(left_ms) {
             if !view.store().is_in_memory() && left_ms > 0 && view.store().steady_ms() < until_ms {
@@ -121,16 +121,16 @@ impl Acquire {
     }
 
     /// Returns the result of the call, or `None` if it goes on waiting.
-    fn handle(&mut self, outcome: Outcome, left_ms: u64) -> Option<Acquired> {
+    fn handle(&mut self, outcome: AttemptOutcome, left_ms: u64) -> Option<Acquired> {
         self.was_busy = outcome.was_busy();
         self.waiter.observe(&outcome);
         let view = Arc::clone(&self.waiter.view);
         let acquired = match outcome {
-            Outcome::Granted(grant) if !self.waiter.is_first() => {
+            AttemptOutcome::Granted(grant) if !self.waiter.is_first() => {
                 self.waiter.leave_to_line(grant);
                 return None;
             }
-            Outcome::Failed(failure) if self.waits_for_store(&failure, left_ms) => {
+            AttemptOutcome::Failed(failure) if self.waits_for_store(&failure, left_ms) => {
                 view.store().wide.report_failed_check(self.waiter.key(), &failure, "calls wait for it");
                 Err(view.denial(DecidedBy::Nobody, view.store().now_ms()))
             }

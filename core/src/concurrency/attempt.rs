@@ -1,7 +1,7 @@
 //! One attempt to take a place: a single request to the store, under an ID of its own.
 
 use super::grants::{Grant, Grants, Receipt};
-use super::view::{Outcome, View, denied};
+use super::view::{AttemptOutcome, View, denied};
 use crate::decision::DecidedBy;
 use crate::driver::{Sleep, StoreRequest};
 use crate::key::{AsKey, KeyRef, OwnedKey};
@@ -26,17 +26,17 @@ pub(super) struct Attempt {
 impl Attempt {
     /// Starts an attempt, or returns its outcome if that needs no request. `left_ms` is what remains of the timeout of a
     /// call that waits.
-    pub(super) fn start(view: &Arc<View>, key: KeyRef<'_>, left_ms: Option<u64>) -> Result<Attempt, Outcome> {
+    pub(super) fn start(view: &Arc<View>, key: KeyRef<'_>, left_ms: Option<u64>) -> Result<Attempt, AttemptOutcome> {
         let now_ms = view.store().now_ms();
         view.ledger().expire_reservations(now_ms);
         if view.limit == 0 {
-            return Err(Outcome::Denied(view.limiter.exceeds_limit(now_ms)));
+            return Err(AttemptOutcome::Denied(view.limiter.exceeds_limit(now_ms)));
         }
         if view.store().grants == Grants::None {
-            return Err(Outcome::NoStore);
+            return Err(AttemptOutcome::NoStore);
         }
         if view.store().can_outrun_renewals() && view.ledger().rows.held(key) >= view.limit {
-            return Err(Outcome::Denied(view.denial(DecidedBy::Store, now_ms)));
+            return Err(AttemptOutcome::Denied(view.denial(DecidedBy::Store, now_ms)));
         }
         Ok(Attempt::send(view, key, view.store().wide.check_timeout_ms(left_ms), false))
     }
@@ -49,7 +49,7 @@ impl Attempt {
         Attempt { view, key, put: Some((request, receipt)), timeout_ms, sent_ms, began_ms, is_second_try }
     }
 
-    pub(super) fn poll(&mut self, waker: &Waker) -> Result<Outcome, Sleep> {
+    pub(super) fn poll(&mut self, waker: &Waker) -> Result<AttemptOutcome, Sleep> {
         let Some((request, receipt)) = &mut self.put else { return Err(Sleep(None)) };
         let result = request.poll(waker)?;
         let mut receipt = *receipt;
@@ -61,24 +61,24 @@ impl Attempt {
         view.ledger().outage.observe(&result, self.began_ms, view.store().steady_ms());
         let decision = match result {
             Ok(reply) => reply.decision(),
-            Err(failure) => return Ok(Outcome::Failed(failure)),
+            Err(failure) => return Ok(AttemptOutcome::Failed(failure)),
         };
         view.releaser().resend_without_timer();
         if decision.blocked {
-            return Ok(Outcome::Denied(decision));
+            return Ok(AttemptOutcome::Denied(decision));
         }
         if !decision.is_allowed() {
-            return Ok(Outcome::Denied(denied(decision.kind, decision)));
+            return Ok(AttemptOutcome::Denied(denied(decision.kind, decision)));
         }
 
         receipt.end_put(Some(decision));
         let now_ms = view.store().now_ms();
         if !view.store().has_expired(self.sent_ms, now_ms) {
-            return Ok(Outcome::Granted(Grant { decision, receipt, sent_ms: self.sent_ms }));
+            return Ok(AttemptOutcome::Granted(Grant { decision, receipt, sent_ms: self.sent_ms }));
         }
         view.releaser().discard(key, receipt);
         if self.is_second_try {
-            return Ok(Outcome::Denied(view.denial(DecidedBy::Nobody, now_ms)));
+            return Ok(AttemptOutcome::Denied(view.denial(DecidedBy::Nobody, now_ms)));
         }
         *self = Attempt::send(view, key, self.timeout_ms, true);
         self.poll(waker)

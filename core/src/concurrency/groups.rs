@@ -30,7 +30,7 @@ pub(super) struct Group<C> {
 
 /// A renewer, at the time of its poll.
 #[derive(Clone, Copy)]
-pub(super) struct Turn {
+pub(super) struct RenewerPoll {
     pub(super) loop_id: u64,
     pub(super) steady_ms: u64,
 }
@@ -49,8 +49,8 @@ impl<C> Group<C> {
     }
 
     /// Returns whether another renewer works on this group.
-    fn has_other_renewer(&self, turn: Turn) -> bool {
-        self.loop_id != turn.loop_id && self.waker.is_some() && turn.steady_ms < self.timer_ms + STALL_MS
+    fn has_other_renewer(&self, poll: RenewerPoll) -> bool {
+        self.loop_id != poll.loop_id && self.waker.is_some() && poll.steady_ms < self.timer_ms + STALL_MS
     }
 
     fn next_due_ms(&self) -> Option<u64> {
@@ -80,30 +80,30 @@ impl<C> Groups<C> {
     }
 
     /// Returns whether no group before the renewer's own has a working renewer.
-    pub(super) fn is_first(&self, turn: Turn) -> bool {
-        !self.0.iter().take_while(|group| group.loop_id != turn.loop_id).any(|group| group.has_other_renewer(turn))
+    pub(super) fn is_first(&self, poll: RenewerPoll) -> bool {
+        !self.0.iter().take_while(|group| group.loop_id != poll.loop_id).any(|group| group.has_other_renewer(poll))
     }
 
     /// Returns the due time and the event loop of the renewer's next lease.
-    pub(super) fn next(&self, turn: Turn) -> Option<(u64, u64)> {
-        let served = self.0.iter().filter(|group| !group.has_other_renewer(turn));
+    pub(super) fn next(&self, poll: RenewerPoll) -> Option<(u64, u64)> {
+        let served = self.0.iter().filter(|group| !group.has_other_renewer(poll));
         served.filter_map(|group| Some((group.next_due_ms()?, group.loop_id))).min()
     }
 
     /// Returns how much of the cap the other renewers use. Each also keeps room for a lease that is due before `due_ms`,
     /// so that a renewer with a backlog does not starve it.
-    pub(super) fn used_by_others(&self, turn: Turn, due_ms: u64) -> usize {
-        let others = self.0.iter().filter(|group| group.has_other_renewer(turn));
+    pub(super) fn used_by_others(&self, poll: RenewerPoll, due_ms: u64) -> usize {
+        let others = self.0.iter().filter(|group| group.has_other_renewer(poll));
         others.map(|group| group.in_flight + usize::from(group.next_due_ms().is_some_and(|ms| ms < due_ms))).sum()
     }
 
     /// Takes the next lease of a renewer that has so many renewals `in_flight`, if it is due and fits under the cap.
-    pub(super) fn pop_due(&mut self, turn: Turn, now_ms: u64, in_flight: usize, cap: usize) -> Option<C> {
-        let (due_ms, loop_id) = self.next(turn)?;
-        if due_ms > now_ms || in_flight + self.used_by_others(turn, due_ms) >= cap {
+    pub(super) fn pop_due(&mut self, poll: RenewerPoll, now_ms: u64, in_flight: usize, cap: usize) -> Option<C> {
+        let (due_ms, loop_id) = self.next(poll)?;
+        if due_ms > now_ms || in_flight + self.used_by_others(poll, due_ms) >= cap {
             return None;
         }
-        self.of(turn.loop_id).in_flight = in_flight + 1;
+        self.of(poll.loop_id).in_flight = in_flight + 1;
         self.of(loop_id).claims.pop_first().map(|(_, claim)| claim)
     }
 }

@@ -11,7 +11,7 @@ use core::task::Waker;
 
 /// Waiters are identified by their number of arrival.
 #[derive(Default)]
-pub(super) struct Line {
+pub(super) struct WaitingLine {
     waiters: BTreeMap<u64, Waiter>,
     /// The grants that arrived out of turn, each with the waiter that received it.
     pub(super) grants: Vec<(u64, Grant)>,
@@ -41,7 +41,7 @@ pub(super) struct Position {
     pub(super) is_in_outage: bool,
 }
 
-impl Line {
+impl WaitingLine {
     pub(super) fn len(&self) -> usize {
         self.waiters.len()
     }

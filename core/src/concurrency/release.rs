@@ -1,7 +1,7 @@
 //! Freeing a grant: the first try, and the queue entry that outlives it if the store does not confirm.
 
 use super::grants::Receipt;
-use super::release_queue::{Delivery, Unconfirmed};
+use super::release_queue::{Delivery, UnconfirmedRelease};
 use super::release_request::{AwaitedRelease, ReleaseRequest};
 use super::resend::{Resender, send_round};
 use super::schedule::Schedule;
@@ -77,14 +77,14 @@ impl Releaser {
         receipt: Receipt,
         schedule: &Arc<Schedule>,
         state: Delivery,
-    ) -> Option<Unconfirmed> {
+    ) -> Option<UnconfirmedRelease> {
         self.store.release_query(key, receipt)?;
         // A worker's request cannot last that long.
         let outlasts_pause = receipt.has_unanswered_put() && !schedule.is_for_one_lease;
         let resend_ms = if outlasts_pause { self.store.lease_ms.max(LONG_FREEZE_MS) } else { self.store.lease_ms };
         let ends_ms = self.store.steady_ms() + resend_ms;
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
-        let release = Unconfirmed { number, key: OwnedKey::new(key), receipt, ends_ms };
+        let release = UnconfirmedRelease { number, key: OwnedKey::new(key), receipt, ends_ms };
         // A store on this machine replies at once, and has no IDs.
         if !self.store.wide.is_remote() {
             return Some(release);

@@ -11,7 +11,7 @@ use core::{fmt, mem};
 const MAX_RELEASES: usize = 20_000;
 
 #[derive(Clone)]
-pub(super) struct Unconfirmed {
+pub(super) struct UnconfirmedRelease {
     pub(super) number: u64,
     pub(super) key: OwnedKey,
     pub(super) receipt: Receipt,
@@ -31,7 +31,7 @@ struct Queue {
 }
 
 struct Entry {
-    release: Unconfirmed,
+    release: UnconfirmedRelease,
     queued_ms: u64,
     /// Whether it frees what a failed attempt may have taken. That store has just failed, so an exit does not wait for it.
     follows_failure: bool,
@@ -82,7 +82,7 @@ impl Releases {
     }
 
     /// Queues a release. Returns whether the caller has to start or wake a resender.
-    pub(super) fn add(&self, release: Unconfirmed, state: Delivery, now_ms: u64) -> bool {
+    pub(super) fn add(&self, release: UnconfirmedRelease, state: Delivery, now_ms: u64) -> bool {
         let mut queue = self.0.lock();
         let max_releases = if release.receipt.is_tombstone() { MAX_RELEASES / 2 } else { MAX_RELEASES };
         if queue.entries.len() < max_releases {
@@ -121,7 +121,7 @@ impl Releases {
     }
 
     /// Takes a release for another try, unless another thread has done so.
-    pub(super) fn take(&self, number: u64, now_ms: u64, deadline_ms: u64) -> Option<Unconfirmed> {
+    pub(super) fn take(&self, number: u64, now_ms: u64, deadline_ms: u64) -> Option<UnconfirmedRelease> {
         let mut queue = self.0.lock();
         let entry = queue.entries.get_mut(&number).filter(|entry| entry.state.due_ms() <= now_ms)?;
         entry.state = Delivery::InFlight { until_ms: now_ms + deadline_ms };

@@ -1,6 +1,6 @@
 //! One try of a release. Its result removes the release from the queue, or makes it due again.
 
-use super::release_queue::{Delivery, Unconfirmed};
+use super::release_queue::{Delivery, UnconfirmedRelease};
 use super::schedule::Schedule;
 use super::store::Store;
 use crate::driver::{Call, Failure, Sleep, StoreRequest, Work};
@@ -17,12 +17,16 @@ const READ_MS: u64 = 10_000;
 pub(super) struct ReleaseRequest {
     store: Arc<Store>,
     schedule: Arc<Schedule>,
-    release: Unconfirmed,
+    release: UnconfirmedRelease,
     request: StoreRequest,
 }
 
 impl ReleaseRequest {
-    pub(super) fn send(store: &Arc<Store>, schedule: &Arc<Schedule>, release: Unconfirmed) -> Option<ReleaseRequest> {
+    pub(super) fn send(
+        store: &Arc<Store>,
+        schedule: &Arc<Schedule>,
+        release: UnconfirmedRelease,
+    ) -> Option<ReleaseRequest> {
         let query = store.release_query(release.key.as_key(), release.receipt)?;
         let request = store.wide.release_in_store(query);
         Some(ReleaseRequest { store: Arc::clone(store), schedule: Arc::clone(schedule), release, request })

@@ -1,6 +1,6 @@
 //! Keeping leases from expiring. One call, and so one timer, serves any number of them.
 
-use super::groups::Turn;
+use super::groups::RenewerPoll;
 use super::pool::Pool;
 use super::renewal::{Renewal, next_renewal_ms};
 use super::resend::Resender;
@@ -37,25 +37,25 @@ impl Work<()> for Renewer {
         if store.is_inherited() {
             return Ok(());
         }
-        let turn = Turn { loop_id: self.loop_id, steady_ms: store.steady_ms() };
+        let poll = RenewerPoll { loop_id: self.loop_id, steady_ms: store.steady_ms() };
         let mut groups = self.schedule.groups.lock();
-        let group = groups.of(turn.loop_id);
+        let group = groups.of(poll.loop_id);
         // Dropping a waker may run any code, so that waits until the lock is free.
         let _replaced = group.waker.replace(waker.clone());
-        group.timer_ms = turn.steady_ms;
+        group.timer_ms = poll.steady_ms;
         // One renewer resends for all, which keeps the pace of resends.
-        let resends = !store.has_timers() && groups.is_first(turn);
+        let resends = !store.has_timers() && groups.is_first(poll);
         drop(groups);
 
         let now_ms = store.now_ms();
-        let reply_ms = self.renew(turn, now_ms, waker);
+        let reply_ms = self.renew(poll, now_ms, waker);
         let resend_ms = if resends {
-            self.resend(turn, now_ms, waker)
+            self.resend(poll, now_ms, waker)
         } else {
             self.resender = Resender::default();
             None
         };
-        self.end_or_sleep(turn, now_ms, reply_ms, resend_ms)
+        self.end_or_sleep(poll, now_ms, reply_ms, resend_ms)
     }
 }
 
@@ -75,7 +75,7 @@ impl Renewer {
     }
 
     /// Reads the replies to renewals, and starts those that are due. Returns the time until the first one times out.
-    fn renew(&mut self, turn: Turn, now_ms: u64, waker: &Waker) -> Option<u64> {
+    fn renew(&mut self, poll: RenewerPoll, now_ms: u64, waker: &Waker) -> Option<u64> {
         let Renewer { pool, schedule, in_flight, .. } = self;
         let mut sleep_ms = None;
         let mut is_pending = |renewal: &mut Renewal| {
@@ -85,7 +85,7 @@ impl Renewer {
         };
         in_flight.retain_mut(&mut is_pending);
         for _ in in_flight.len()..self.max_in_flight {
-            let due = schedule.groups.lock().pop_due(turn, now_ms, in_flight.len(), self.max_in_flight);
+            let due = schedule.groups.lock().pop_due(poll, now_ms, in_flight.len(), self.max_in_flight);
             let Some(claim) = due else { break };
             if let Some(mut renewal) = Renewal::start(pool, claim, now_ms)
                 && is_pending(&mut renewal)
@@ -97,8 +97,8 @@ impl Renewer {
     }
 
     /// Resends releases in the room that renewals leave. Returns when to poll again, or `None` if no release is left.
-    fn resend(&mut self, turn: Turn, now_ms: u64, waker: &Waker) -> Option<u64> {
-        let used = self.in_flight.len() + self.schedule.groups.lock().used_by_others(turn, now_ms);
+    fn resend(&mut self, poll: RenewerPoll, now_ms: u64, waker: &Waker) -> Option<u64> {
+        let used = self.in_flight.len() + self.schedule.groups.lock().used_by_others(poll, now_ms);
         self.resender.poll(&self.pool.store, &self.schedule, self.max_in_flight.saturating_sub(used), waker)
     }
 
@@ -106,7 +106,7 @@ impl Renewer {
     /// a lease that is added concurrently is not missed.
     fn end_or_sleep(
         &mut self,
-        turn: Turn,
+        poll: RenewerPoll,
         now_ms: u64,
         reply_ms: Option<u64>,
         resend_ms: Option<u64>,
@@ -116,10 +116,10 @@ impl Renewer {
         let idle_ms = period_ms.min(MAX_IDLE_MS);
         let steady_ms = pool.store.steady_ms();
         let mut groups = schedule.groups.lock();
-        let next_ms = groups.next(turn).map(|(due_ms, _)| due_ms);
+        let next_ms = groups.next(poll).map(|(due_ms, _)| due_ms);
         let room = self.max_in_flight - in_flight.len();
-        let is_full = next_ms.is_some_and(|due_ms| groups.used_by_others(turn, due_ms) >= room);
-        let group = groups.of(turn.loop_id);
+        let is_full = next_ms.is_some_and(|due_ms| groups.used_by_others(poll, due_ms) >= room);
+        let group = groups.of(poll.loop_id);
         group.in_flight = in_flight.len();
 
         if mem::take(&mut group.has_new_lease) && !schedule.is_for_one_lease {

@@ -1,6 +1,6 @@
 //! For each key, the number of this process's leases and its waiting calls.
 
-use super::line::{Line, Position};
+use super::line::{Position, WaitingLine};
 use crate::decision::Kind;
 use crate::hash::Seed;
 use crate::key::{AsKey, KeyRef, OwnedKey};
@@ -14,7 +14,7 @@ use hashbrown::HashTable;
 pub(super) enum Bound {
     Limit(u32),
     /// No store has decided, so the call must also leave the waiters before it their places, and be within the cap on keys.
-    Turn {
+    RenewerPoll {
         limit: u32,
         arrival: u64,
         max_keys: u64,
@@ -53,13 +53,13 @@ struct Row {
     key: OwnedKey,
     held: u32,
     /// Each with its limit. None is empty.
-    lines: Vec<(u32, Line)>,
+    lines: Vec<(u32, WaitingLine)>,
     /// Whether a request is repeating its denied check.
     has_repeat: bool,
 }
 
 impl Row {
-    fn line(&self, limit: u32) -> Option<&Line> {
+    fn line(&self, limit: u32) -> Option<&WaitingLine> {
         self.lines.iter().find(|(own, _)| *own == limit).map(|(_, line)| line)
     }
 
@@ -106,13 +106,13 @@ impl Rows {
     /// Records a lease if it fits, and returns its row and the key's leases.
     pub(super) fn add(&self, key: KeyRef<'_>, bound: Bound) -> Result<(RowId, u32), Kind> {
         self.write(key, |row, totals| match bound {
-            Bound::Limit(limit) | Bound::Turn { limit, .. } if row.held >= limit => Err(Kind::Denied),
-            Bound::Turn { limit, arrival, .. }
+            Bound::Limit(limit) | Bound::RenewerPoll { limit, .. } if row.held >= limit => Err(Kind::Denied),
+            Bound::RenewerPoll { limit, arrival, .. }
                 if row.line(limit).is_some_and(|line| !line.leaves_place(arrival, limit - row.held)) =>
             {
                 Err(Kind::Denied)
             }
-            Bound::Turn { max_keys, .. } if row.held == 0 && totals.keys >= max_keys => Err(Kind::Saturated),
+            Bound::RenewerPoll { max_keys, .. } if row.held == 0 && totals.keys >= max_keys => Err(Kind::Saturated),
             _ => {
                 totals.keys += u64::from(row.held == 0);
                 row.held += 1;
@@ -175,7 +175,12 @@ impl Rows {
 
     /// Runs a function on a line and the number of waiters in all lines. It holds the lock, so it must neither wake nor
     /// drop a waker, which may run any code.
-    pub(super) fn with_line<T>(&self, key: KeyRef<'_>, limit: u32, run: impl FnOnce(&mut Line, usize) -> T) -> T {
+    pub(super) fn with_line<T>(
+        &self,
+        key: KeyRef<'_>,
+        limit: u32,
+        run: impl FnOnce(&mut WaitingLine, usize) -> T,
+    ) -> T {
         self.write(key, |Row { lines, .. }, totals| {
             let index = lines.iter().position(|(own, _)| *own == limit);
             let mut line = index.map(|index| lines.swap_remove(index).1).unwrap_or_default();

@@ -1,7 +1,7 @@
 //! Taking a place without waiting for one.
 
 use super::attempt::Attempt;
-use super::view::{AcquireResult, Outcome, View};
+use super::view::{AcquireResult, AttemptOutcome, View};
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::driver::{Call, Sleep, Work};
 use crate::key::{AsKey, KeyRef, OwnedKey};
@@ -51,7 +51,7 @@ pub(super) fn try_acquire(view: &Arc<View>, key: KeyRef<'_>, may_repeat: bool) -
 }
 
 impl TryAcquire {
-    fn poll_attempt(&mut self, waker: &Waker) -> Result<Outcome, Sleep> {
+    fn poll_attempt(&mut self, waker: &Waker) -> Result<AttemptOutcome, Sleep> {
         let (view, key) = (&self.view, self.key.as_key());
         let until_ms = match &mut self.phase {
             Phase::Trying(attempt) => return attempt.poll(waker),
@@ -63,7 +63,7 @@ impl TryAcquire {
         // A free place belongs to the calls that wait for it.
         let position = view.ledger().rows.position(key, view.limit, u64::MAX);
         if !position.is_next && !position.is_in_outage {
-            return Ok(Outcome::Denied(view.denial(DecidedBy::Store, view.store().now_ms())));
+            return Ok(AttemptOutcome::Denied(view.denial(DecidedBy::Store, view.store().now_ms())));
         }
         match Attempt::start(view, key, None) {
             Ok(attempt) => self.phase = Phase::Trying(attempt),
@@ -73,8 +73,8 @@ impl TryAcquire {
     }
 
     /// Returns whether the store's denial is worth another attempt, and claims the right to it.
-    fn claim_repeat(&mut self, outcome: &Outcome) -> bool {
-        let is_full = matches!(outcome, Outcome::Denied(Decision { kind: Kind::Denied, blocked: false, .. }));
+    fn claim_repeat(&mut self, outcome: &AttemptOutcome) -> bool {
+        let is_full = matches!(outcome, AttemptOutcome::Denied(Decision { kind: Kind::Denied, blocked: false, .. }));
         let may_repeat = is_full && self.repeat == Repeat::Possible && matches!(self.phase, Phase::Trying(_));
         if may_repeat && self.view.ledger().rows.claim_repeat(self.key.as_key(), self.view.limit) {
             self.repeat = Repeat::Claimed;

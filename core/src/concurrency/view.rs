@@ -21,7 +21,7 @@ pub type Acquired = Result<Lease, Decision>;
 pub(super) type AcquireResult = Result<Acquired, CallError>;
 
 /// How an attempt has ended.
-pub(super) enum Outcome {
+pub(super) enum AttemptOutcome {
     /// The limit is in memory, where the ledger decides.
     NoStore,
     Granted(Grant),
@@ -29,10 +29,10 @@ pub(super) enum Outcome {
     Failed(Failure),
 }
 
-impl Outcome {
+impl AttemptOutcome {
     /// Returns whether the store was only busy, or `None` if it has answered.
     pub(super) fn was_busy(&self) -> Option<bool> {
-        if let Outcome::Failed(failure) = self { Some(failure.is_busy()) } else { None }
+        if let AttemptOutcome::Failed(failure) = self { Some(failure.is_busy()) } else { None }
     }
 }
 
@@ -68,12 +68,12 @@ impl View {
     }
 
     /// Decides a call by the outcome of its attempt. `arrival` is its position among waiters.
-    pub(super) fn decide(&self, key: KeyRef<'_>, arrival: u64, outcome: Outcome) -> Acquired {
+    pub(super) fn decide(&self, key: KeyRef<'_>, arrival: u64, outcome: AttemptOutcome) -> Acquired {
         match outcome {
-            Outcome::NoStore => self.admit_by_ledger(key, arrival, DecidedBy::Store, self.store().now_ms()),
-            Outcome::Granted(grant) => self.admit(key, grant),
-            Outcome::Denied(denial) => Err(denial),
-            Outcome::Failed(failure) => self.fall_back(key, arrival, &failure),
+            AttemptOutcome::NoStore => self.admit_by_ledger(key, arrival, DecidedBy::Store, self.store().now_ms()),
+            AttemptOutcome::Granted(grant) => self.admit(key, grant),
+            AttemptOutcome::Denied(denial) => Err(denial),
+            AttemptOutcome::Failed(failure) => self.fall_back(key, arrival, &failure),
         }
     }
 
@@ -112,7 +112,7 @@ impl View {
 
     /// Returns the bound for a call that no store has decided.
     pub(super) fn turn(&self, arrival: u64) -> Bound {
-        Bound::Turn { limit: self.limit, arrival, max_keys: self.store().wide.settings().max_identities }
+        Bound::RenewerPoll { limit: self.limit, arrival, max_keys: self.store().wide.settings().max_identities }
     }
 
     fn fall_back(&self, key: KeyRef<'_>, arrival: u64, failure: &Failure) -> Acquired {

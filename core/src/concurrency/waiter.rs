@@ -2,8 +2,8 @@
 
 use super::grants::Grant;
 use super::lease::Lease;
-use super::line::Line;
-use super::view::{Outcome, View};
+use super::line::WaitingLine;
+use super::view::{AttemptOutcome, View};
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::queue::error::WaitError;
 use alloc::sync::Arc;
@@ -53,7 +53,7 @@ impl Waiter {
 
     fn join_below(&mut self, max_waiters: usize) -> bool {
         if self.membership == Membership::Outside {
-            let join = |line: &mut Line, waiters| (waiters < max_waiters).then(|| line.join(self.arrival));
+            let join = |line: &mut WaitingLine, waiters| (waiters < max_waiters).then(|| line.join(self.arrival));
             if self.view.ledger().rows.with_line(self.key(), self.view.limit, join).is_none() {
                 return false;
             }
@@ -99,17 +99,17 @@ impl Waiter {
     }
 
     /// Records what an attempt has shown about the store, for this call and those behind it.
-    pub(super) fn observe(&mut self, outcome: &Outcome) {
-        self.room = if let Outcome::Granted(grant) = outcome { grant.decision.remaining } else { 0 };
-        self.was_denied |= matches!(outcome, Outcome::Denied(_));
+    pub(super) fn observe(&mut self, outcome: &AttemptOutcome) {
+        self.room = if let AttemptOutcome::Granted(grant) = outcome { grant.decision.remaining } else { 0 };
+        self.was_denied |= matches!(outcome, AttemptOutcome::Denied(_));
         let (ledger, now_ms) = (self.view.ledger(), self.view.store().steady_ms());
         let outage_began_ms = ledger.outage.began_ms().unwrap_or(now_ms);
         self.with_line(|line, _| match outcome {
-            Outcome::NoStore => {}
-            Outcome::Failed(failure) if failure.is_temporary() => {}
-            Outcome::Failed(_) => line.outage_began_ms = line.outage_began_ms.or(Some(outage_began_ms)),
-            Outcome::Granted(_) => line.outage_began_ms = None,
-            Outcome::Denied(_) => line.deny_all(),
+            AttemptOutcome::NoStore => {}
+            AttemptOutcome::Failed(failure) if failure.is_temporary() => {}
+            AttemptOutcome::Failed(_) => line.outage_began_ms = line.outage_began_ms.or(Some(outage_began_ms)),
+            AttemptOutcome::Granted(_) => line.outage_began_ms = None,
+            AttemptOutcome::Denied(_) => line.deny_all(),
         });
     }
 
@@ -127,7 +127,7 @@ impl Waiter {
     /// Stops the waiters behind this one from trying.
     pub(super) fn found_no_room(&mut self) {
         self.room = 0;
-        self.with_line(Line::uncover);
+        self.with_line(WaitingLine::uncover);
     }
 
     /// Leaves a grant that has arrived out of turn to the first waiter.
@@ -143,7 +143,7 @@ impl Waiter {
 
     /// Turns a grant of the line into a lease, if this call is the first.
     pub(super) fn take_grant(&self) -> Option<Lease> {
-        while let Some(grant) = self.with_line(Line::take_grant) {
+        while let Some(grant) = self.with_line(WaitingLine::take_grant) {
             if self.view.store().has_expired(grant.sent_ms, self.view.store().now_ms()) {
                 self.view.releaser().discard(self.key(), grant.receipt);
             } else if let Ok(lease) = self.view.admit(self.key(), grant) {
@@ -153,12 +153,12 @@ impl Waiter {
         None
     }
 
-    fn with_line<T>(&self, run: impl FnOnce(&mut Line, u64) -> T) -> T {
+    fn with_line<T>(&self, run: impl FnOnce(&mut WaitingLine, u64) -> T) -> T {
         self.view.ledger().rows.with_line(self.key(), self.view.limit, |line, _| run(line, self.arrival))
     }
 
     /// Changes the line, and wakes those at its front.
-    fn advance_line<T>(&self, run: impl FnOnce(&mut Line, u64) -> T) -> T {
+    fn advance_line<T>(&self, run: impl FnOnce(&mut WaitingLine, u64) -> T) -> T {
         let (result, front) = self.with_line(|line, arrival| (run(line, arrival), Vec::from_iter(line.front())));
         front.into_iter().for_each(Waker::wake);
         result

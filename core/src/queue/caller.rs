@@ -59,7 +59,7 @@ pub(crate) enum Next {
 }
 
 /// Where a caller waits. Several handles can share a queue, each with options of its own.
-pub(crate) struct Line<'a> {
+pub(crate) struct WaitContext<'a> {
     pub(crate) queue: &'a Arc<Queue>,
     pub(crate) max_waiters: u32,
     pub(crate) is_closed: bool,
@@ -72,12 +72,12 @@ pub(crate) struct Line<'a> {
     pub(crate) watch: Option<&'a Watch>,
 }
 
-impl<'a> Line<'a> {
+impl<'a> WaitContext<'a> {
     /// Returns the line of a limiter in memory.
     #[cfg_attr(feature = "std", inline(always))]
-    pub(crate) fn new(queue: &'a Arc<Queue>) -> Line<'a> {
+    pub(crate) fn new(queue: &'a Arc<Queue>) -> WaitContext<'a> {
         let (max_waiters, terms) = (queue.max_waiters, Terms::default());
-        Line { queue, max_waiters, is_closed: false, is_remote: false, terms, joint: None, watch: None }
+        WaitContext { queue, max_waiters, is_closed: false, is_remote: false, terms, joint: None, watch: None }
     }
 
     /// Returns whether a caller can have its place before it is known to wait, and so before it counts for `max_waiters`.
@@ -116,25 +116,33 @@ impl Caller {
 
     /// Moves the caller on. After [`Next::Try`] and [`Next::Peek`] it needs their decision.
     #[cfg_attr(feature = "std", inline(always))]
-    pub(crate) fn next(&mut self, line: &Line<'_>, decided: Option<Decision>, now_ms: u64, waker: &Waker) -> Next {
+    pub(crate) fn next(
+        &mut self,
+        context: &WaitContext<'_>,
+        decided: Option<Decision>,
+        now_ms: u64,
+        waker: &Waker,
+    ) -> Next {
         let ended = match (self.stage, decided) {
-            (Stage::New, _) => self.begin(line, now_ms),
+            (Stage::New, _) => self.begin(context, now_ms),
             (Stage::Joins { .. }, None) => Some(Next::Peek),
             (_, None) => None,
             (Stage::Checks, Some(decision)) => Some(Next::Done(Ok(decision))),
-            (Stage::Joins { is_alone }, Some(decision)) => self.join(line, decision, is_alone, now_ms).map(Next::Done),
-            (Stage::Waits, Some(decision)) => self.tried(line, decision, now_ms).map(Next::Done),
+            (Stage::Joins { is_alone }, Some(decision)) => {
+                self.join(context, decision, is_alone, now_ms).map(Next::Done)
+            }
+            (Stage::Waits, Some(decision)) => self.tried(context, decision, now_ms).map(Next::Done),
             (Stage::Leaves, Some(decision)) => Some(Next::Done(Ok(timed_out(decision)))),
         };
         match ended {
             Some(next) => next,
-            None => self.turn(line, now_ms, waker),
+            None => self.turn(context, now_ms, waker),
         }
     }
 
     /// Joins the queue as a caller that the key has just denied. It tries again at `try_at_ms`, or when it is woken.
-    pub(crate) fn claim(&mut self, line: &Line<'_>, try_at_ms: u64) -> &Place {
-        let place = self.join_early(line);
+    pub(crate) fn claim(&mut self, context: &WaitContext<'_>, try_at_ms: u64) -> &Place {
+        let place = self.join_early(context);
         place.claim(try_at_ms);
         place
     }
@@ -145,56 +153,64 @@ impl Caller {
     }
 
     #[cfg_attr(feature = "std", inline(always))]
-    fn begin(&mut self, line: &Line<'_>, now_ms: u64) -> Option<Next> {
+    fn begin(&mut self, context: &WaitContext<'_>, now_ms: u64) -> Option<Next> {
         self.deadline_ms = self.deadline_ms.min(now_ms.saturating_add(self.timeout_ms));
         if self.timeout_ms == 0 {
             self.stage = Stage::Checks;
             return Some(Next::Try);
         }
-        if line.is_closed || line.queue.is_closed() {
+        if context.is_closed || context.queue.is_closed() {
             return Some(Next::Done(Err(WaitError::Closed)));
         }
-        if line.is_remote {
+        if context.is_remote {
             // The place comes before the first try, or a later caller could pass this one meanwhile.
-            store_only(|| self.join_early(line));
+            store_only(|| self.join_early(context));
             return matches!(self.stage, Stage::Joins { .. }).then_some(Next::Peek);
         }
-        let is_alone = !line.queue.has_waiters(&self.key);
+        let is_alone = !context.queue.has_waiters(&self.key);
         self.stage = Stage::Joins { is_alone };
         Some(if is_alone { Next::Try } else { Next::Peek })
     }
 
-    fn join_early(&mut self, line: &Line<'_>) -> &Place {
-        let (place, may_try) = line.queue.join_early(&self.key, self.cost, line.terms, self.deadline_ms, line.joint);
+    fn join_early(&mut self, context: &WaitContext<'_>) -> &Place {
+        let (place, may_try) =
+            context.queue.join_early(&self.key, self.cost, context.terms, self.deadline_ms, context.joint);
         self.stage = if may_try { Stage::Waits } else { Stage::Joins { is_alone: false } };
         self.place.insert(place)
     }
 
     /// Returns when to try again after a denial. That is before the deadline as long as the denial is in doubt.
     #[cfg_attr(feature = "std", inline(always))]
-    fn retry_at(&self, line: &Line<'_>, decision: &Decision, now_ms: u64) -> Option<u64> {
+    fn retry_at(&self, context: &WaitContext<'_>, decision: &Decision, now_ms: u64) -> Option<u64> {
         let retry_at_ms = retry_at(decision, now_ms)?;
         let ends_early = (now_ms + 1..retry_at_ms).contains(&self.deadline_ms) && !decision.blocked;
-        let is_in_doubt = ends_early && line.queue.is_in_doubt(self.key.as_key(), line.watch, decision.decided_by);
+        let is_in_doubt =
+            ends_early && context.queue.is_in_doubt(self.key.as_key(), context.watch, decision.decided_by);
         Some(if is_in_doubt { self.deadline_ms.min(now_ms + DOUBT_MS) } else { retry_at_ms })
     }
 
     /// Starts waiting, unless the result is known at once.
     #[cfg_attr(feature = "std", inline(always))]
-    fn join(&mut self, line: &Line<'_>, decision: Decision, is_alone: bool, now_ms: u64) -> Option<WaitResult> {
-        match self.retry_at(line, &decision, now_ms) {
+    fn join(
+        &mut self,
+        context: &WaitContext<'_>,
+        decision: Decision,
+        is_alone: bool,
+        now_ms: u64,
+    ) -> Option<WaitResult> {
+        match self.retry_at(context, &decision, now_ms) {
             Some(retry_at_ms) if retry_at_ms > self.deadline_ms => match &self.place {
                 // A remote peek only repeats a cached denial, which may be stale. Peek again once the first waiter is denied.
-                Some(place) if line.is_remote && store_only(|| place.await_denial()) => {}
+                Some(place) if context.is_remote && store_only(|| place.await_denial()) => {}
                 _ => return Some(Ok(timed_out(decision))),
             },
             None if is_alone || !decision.is_allowed() => return Some(Ok(decision)),
             _ => self.stage = Stage::Waits,
         }
         let joined = match &self.place {
-            Some(place) if line.joins_early() => place.count_as_waiter(line.max_waiters),
+            Some(place) if context.joins_early() => place.count_as_waiter(context.max_waiters),
             _ => {
-                let place = line.queue.join_up_to(&self.key, self.deadline_ms, line.max_waiters, line.joint);
+                let place = context.queue.join_up_to(&self.key, self.deadline_ms, context.max_waiters, context.joint);
                 place.map(|place| self.place = Some(place))
             }
         };
@@ -203,37 +219,39 @@ impl Caller {
 
     /// Returns the result, if this try ends the wait.
     #[cfg_attr(feature = "std", inline(always))]
-    fn tried(&self, line: &Line<'_>, decision: Decision, now_ms: u64) -> Option<WaitResult> {
+    fn tried(&self, context: &WaitContext<'_>, decision: Decision, now_ms: u64) -> Option<WaitResult> {
         let place = self.place.as_ref()?;
-        let Some(retry_at_ms) = self.retry_at(line, &decision, now_ms) else {
-            if line.is_remote && decision.is_allowed() {
+        let Some(retry_at_ms) = self.retry_at(context, &decision, now_ms) else {
+            if context.is_remote && decision.is_allowed() {
                 store_only(|| place.keep_grant(decision));
                 return None;
             }
             return Some(Ok(decision));
         };
-        let is_in_time = match line.is_remote && !store_only(|| place.end_try()) {
+        let is_in_time = match context.is_remote && !store_only(|| place.end_try()) {
             true => retry_at_ms <= self.deadline_ms,
             false => {
-                let is_long = line.is_remote && (now_ms + RECHECK_MS..=self.deadline_ms).contains(&retry_at_ms);
+                let is_long = context.is_remote && (now_ms + RECHECK_MS..=self.deadline_ms).contains(&retry_at_ms);
                 let try_at_ms = if is_long { now_ms + RECHECK_MS } else { retry_at_ms };
                 place.record_denial(try_at_ms, decision.kind == Kind::Saturated)
             }
         };
-        if !is_in_time || (line.is_remote && now_ms > self.deadline_ms) {
+        if !is_in_time || (context.is_remote && now_ms > self.deadline_ms) {
             return Some(Ok(timed_out(decision)));
         }
-        if line.joins_early() { place.count_as_waiter(line.max_waiters).err().map(Err) } else { None }
+        if context.joins_early() { place.count_as_waiter(context.max_waiters).err().map(Err) } else { None }
     }
 
     #[cfg_attr(feature = "std", inline(always))]
-    fn turn(&mut self, line: &Line<'_>, now_ms: u64, waker: &Waker) -> Next {
+    fn turn(&mut self, context: &WaitContext<'_>, now_ms: u64, waker: &Waker) -> Next {
         let turn = match &self.place {
-            Some(place) if !line.is_closed && line.is_remote => match store_only(|| place.remote_turn(now_ms, waker)) {
-                Ok(grant) => return Next::Done(Ok(grant)),
-                Err(turn) => turn,
-            },
-            Some(place) if !line.is_closed => place.turn(now_ms, waker),
+            Some(place) if !context.is_closed && context.is_remote => {
+                match store_only(|| place.remote_turn(now_ms, waker)) {
+                    Ok(grant) => return Next::Done(Ok(grant)),
+                    Err(turn) => turn,
+                }
+            }
+            Some(place) if !context.is_closed => place.turn(now_ms, waker),
             _ => Turn::Closed,
         };
         match turn {

@@ -17,7 +17,7 @@ mod stalled;
 mod state;
 mod waiting;
 
-pub(crate) use caller::{Caller, Line, Next};
+pub(crate) use caller::{Caller, Next, WaitContext};
 pub(crate) use joint::Joint;
 pub use line::{Place, Queue, Turn};
 pub(crate) use provisional::{Hold, Watch};

@@ -1,6 +1,6 @@
 //! One caller that waits for a synchronous limiter.
 
-use super::caller::{Caller, Line, Next};
+use super::caller::{Caller, Next, WaitContext};
 use super::error::WaitError;
 use super::line::Queue;
 use crate::decision::{Decision, Kind};
@@ -107,9 +107,9 @@ impl Waiting {
         if let Some(answer) = &self.answer {
             return repeat(answer);
         }
-        let (line, caller, mut decided) = (Line::new(limiter.queue()), &mut self.caller, None);
+        let (context, caller, mut decided) = (WaitContext::new(limiter.queue()), &mut self.caller, None);
         let answer = loop {
-            let take = match caller.next(&line, decided, now_ms, waker) {
+            let take = match caller.next(&context, decided, now_ms, waker) {
                 Next::Try => true,
                 Next::Peek => false,
                 Next::Sleep(wait_ms) => return Ok(Step::Sleep { wait_ms }),

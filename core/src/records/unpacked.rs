@@ -5,7 +5,7 @@ use super::wrong_clock::is_ahead;
 use crate::algorithm::{Action, Algorithm, Back, Entry, GrantList, KeyClock, Log, Stack, Upto4, exceeds_limit};
 use crate::decision::Decision;
 use crate::policy::Policy;
-use crate::record::{Reader, Version, write_grants, write_number};
+use crate::record_format::{Reader, Version, write_grants, write_number};
 use core::fmt;
 
 /// The decoded state of one key. The store chooses the list type for its logs, and only those lists allocate.

@@ -4,7 +4,7 @@
 
 use super::Records;
 use crate::algorithm::KeyClock;
-use crate::record::{Reader, Version};
+use crate::record_format::{Reader, Version};
 
 /// How far a key or a sweep can be ahead of the store's clock before a clock counts as wrong.
 pub const MAX_AHEAD_MS: u64 = 60_000;

@@ -6,7 +6,7 @@ use crate::algorithm::{Algorithm, Back, KeyClock};
 use crate::clock::Time;
 use crate::decision::{Decision, Kind};
 use crate::key::{AsKey, KeyRef, RowKey, SavedKey};
-use crate::record::Record;
+use crate::record_format::Record;
 use crate::sync::{Lock, Ordering, fence};
 use alloc::vec::Vec;
 use core::hint::black_box;

@@ -8,7 +8,7 @@ use crate::tree::{SourceFile, Tree};
 
 /// The modules of core's lower layers, from the bottom up. Every other module is in the layer above them, the driver's.
 const LAYERS: [(&str, &[&str]); 3] = [
-    ("algorithms", &["algorithm", "decimal", "decision", "error", "key", "policy", "record"]),
+    ("algorithms", &["algorithm", "decimal", "decision", "error", "key", "policy", "record_format"]),
     ("table", &["clock", "hash", "sync", "table"]),
     ("limiter", &["config", "limiter", "operation", "queue", "quota", "records", "saved", "store_only", "usage"]),
 ];

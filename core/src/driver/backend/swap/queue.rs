@@ -3,7 +3,7 @@
 //! A key has one round at a time, and a round needs one of the store's slots. A slot that becomes free goes to the key
 //! that has waited longest. A key keeps its slot only to repeat a lost swap.
 
-use super::member::{Member, Woken};
+use super::call::{SwapCall, Woken};
 use super::race::RACES;
 use crate::clock::Clock;
 use crate::driver::error::Failure;
@@ -33,7 +33,7 @@ pub struct SwapQueue {
 }
 
 struct State {
-    lines: BTreeMap<Arc<str>, Line>,
+    lines: BTreeMap<Arc<str>, KeyQueue>,
     /// The keys that wait for a slot, FIFO.
     turns: VecDeque<Arc<str>>,
     slots: Vec<Slot>,
@@ -48,7 +48,7 @@ struct Slot {
     /// A round may never end, as when a worker's request has. Its slot is then reused from this time on.
     expires_ms: u64,
     /// The calls of its round, once that runs.
-    calls: Vec<Arc<Member>>,
+    calls: Vec<Arc<SwapCall>>,
     /// Whether another round of this process has written the key since this round began. If this round then loses its
     /// swap, that is not contention.
     is_overtaken: bool,
@@ -56,15 +56,15 @@ struct Slot {
 
 /// The queued calls of one key.
 #[derive(Default)]
-struct Line {
-    calls: VecDeque<Arc<Member>>,
-    turn: Turn,
+struct KeyQueue {
+    calls: VecDeque<Arc<SwapCall>>,
+    turn: RoundState,
     /// The value that the last lost swap expected, and how many in a row have expected it.
     losses: Option<(Option<String>, u32)>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum Turn {
+enum RoundState {
     #[default]
     None,
     /// The key is in `turns`.
@@ -75,19 +75,19 @@ enum Turn {
     Running { slot: u64, stalls_ms: u64 },
 }
 
-impl Turn {
+impl RoundState {
     fn has_slot(self, number: u64) -> bool {
-        matches!(self, Turn::Granted { slot } | Turn::Running { slot, .. } if slot == number)
+        matches!(self, RoundState::Granted { slot } | RoundState::Running { slot, .. } if slot == number)
     }
 }
 
 /// What a call has to do.
-pub(super) enum Next {
+pub(super) enum SwapStep {
     Done(Result<Reply, Failure>),
     /// Run a round for these calls, and pass the slot to [`SwapQueue::end_round`].
     Run {
         slot: u64,
-        calls: Vec<Arc<Member>>,
+        calls: Vec<Arc<SwapCall>>,
     },
     /// Ask again when it is woken, or after so many milliseconds.
     Wait(u64),
@@ -146,7 +146,7 @@ impl SwapQueue {
         self.races.store(0, Ordering::Relaxed);
     }
 
-    pub(super) fn add(&self, key: &Arc<str>, call: &Arc<Member>) {
+    pub(super) fn add(&self, key: &Arc<str>, call: &Arc<SwapCall>) {
         self.update(key, |state, _, _| {
             call.progress.lock().is_queued = true;
             state.lines.entry(Arc::clone(key)).or_default().calls.push_back(Arc::clone(call));
@@ -154,13 +154,13 @@ impl SwapQueue {
     }
 
     /// Returns what a call has to do next.
-    pub(super) fn next(&self, key: &Arc<str>, call: &Member, waker: &Waker) -> Next {
+    pub(super) fn next(&self, key: &Arc<str>, call: &SwapCall, waker: &Waker) -> SwapStep {
         self.update(key, |state, now_ms, woken| {
             // It is being polled, so it needs no wake-up.
             call.progress.lock().waker = None;
             state.settle(key, now_ms, woken);
             let next = state.next(key, call, now_ms);
-            if let Next::Wait(_) = next {
+            if let SwapStep::Wait(_) = next {
                 call.progress.lock().waker = Some(waker.clone());
             }
             next
@@ -168,7 +168,7 @@ impl SwapQueue {
     }
 
     /// Records that a caller has stopped waiting. Its call is dropped, unless it is a write or is in a round.
-    pub(super) fn leave(&self, key: &Arc<str>, call: &Arc<Member>) {
+    pub(super) fn leave(&self, key: &Arc<str>, call: &Arc<SwapCall>) {
         call.progress.lock().has_left = true;
         if call.is_obsolete(self.clock.now_ms()) {
             self.remove(key, call);
@@ -179,7 +179,7 @@ impl SwapQueue {
     }
 
     /// Ends a call, unless it is in a round.
-    pub(super) fn remove(&self, key: &Arc<str>, call: &Arc<Member>) {
+    pub(super) fn remove(&self, key: &Arc<str>, call: &Arc<SwapCall>) {
         self.update(key, |state, _, woken| {
             if let Some(line) = state.lines.get_mut(key)
                 && let Some(index) = line.calls.iter().position(|queued| Arc::ptr_eq(queued, call))
@@ -191,7 +191,7 @@ impl SwapQueue {
     }
 
     /// Answers the calls of a round, or queues them again after a lost swap.
-    pub(super) fn end_round(&self, key: &Arc<str>, slot: u64, calls: Vec<Arc<Member>>, end: RoundEnd) {
+    pub(super) fn end_round(&self, key: &Arc<str>, slot: u64, calls: Vec<Arc<SwapCall>>, end: RoundEnd) {
         self.update(key, |state, _, woken| {
             let line = state.lines.entry(Arc::clone(key)).or_default();
             let results = match end {
@@ -208,7 +208,7 @@ impl SwapQueue {
                         line.report_contention(key, slot, &state.slots);
                         // The key keeps its slot, so the calls are repeated at once.
                         if line.turn.has_slot(slot) {
-                            line.turn = Turn::Granted { slot };
+                            line.turn = RoundState::Granted { slot };
                         } else {
                             state.slots.retain(|held| held.number != slot);
                         }
@@ -222,7 +222,7 @@ impl SwapQueue {
             }
             line.losses = None;
             if line.turn.has_slot(slot) {
-                line.turn = Turn::None;
+                line.turn = RoundState::None;
             }
             state.slots.retain(|held| held.number != slot);
         });
@@ -241,21 +241,21 @@ impl SwapQueue {
 }
 
 impl State {
-    fn next(&mut self, key: &Arc<str>, call: &Member, now_ms: u64) -> Next {
+    fn next(&mut self, key: &Arc<str>, call: &SwapCall, now_ms: u64) -> SwapStep {
         let mut progress = call.progress.lock();
         if let Some(result) = progress.result.take() {
-            return Next::Done(result);
+            return SwapStep::Done(result);
         }
         let (is_queued, has_left) = (progress.is_queued, progress.has_left);
         drop(progress);
         // Every wait ends by then, because the call that is woken for the key's next round may never be polled.
         let half_deadline_ms = call.times.deadline_ms.div_ceil(2);
-        let Some(line) = self.lines.get_mut(key).filter(|_| is_queued) else { return Next::Wait(half_deadline_ms) };
+        let Some(line) = self.lines.get_mut(key).filter(|_| is_queued) else { return SwapStep::Wait(half_deadline_ms) };
         match line.turn {
             // A worker's I/O ends with its request, so a call that still waits is preferred.
-            Turn::Granted { slot } if !has_left || line.first_waiting().is_none() => {
+            RoundState::Granted { slot } if !has_left || line.first_waiting().is_none() => {
                 let stalls_ms = now_ms + half_deadline_ms;
-                line.turn = Turn::Running { slot, stalls_ms };
+                line.turn = RoundState::Running { slot, stalls_ms };
                 let calls = Vec::from(mem::take(&mut line.calls));
                 if let Some(held) = self.slots.iter_mut().find(|held| held.number == slot) {
                     held.expires_ms = stalls_ms + LATE_MS;
@@ -265,10 +265,10 @@ impl State {
                 for call in &calls {
                     call.progress.lock().is_queued = false;
                 }
-                Next::Run { slot, calls }
+                SwapStep::Run { slot, calls }
             }
-            Turn::Running { stalls_ms, .. } => Next::Wait(half_deadline_ms.min(stalls_ms - now_ms)),
-            Turn::None | Turn::Waiting | Turn::Granted { .. } => Next::Wait(half_deadline_ms),
+            RoundState::Running { stalls_ms, .. } => SwapStep::Wait(half_deadline_ms.min(stalls_ms - now_ms)),
+            RoundState::None | RoundState::Waiting | RoundState::Granted { .. } => SwapStep::Wait(half_deadline_ms),
         }
     }
 
@@ -280,7 +280,7 @@ impl State {
                 && let Some(line) = self.lines.get_mut(&key)
             {
                 self.last_slot += 1;
-                line.turn = Turn::Granted { slot: self.last_slot };
+                line.turn = RoundState::Granted { slot: self.last_slot };
                 let expires_ms = now_ms + LATE_MS;
                 self.slots.push(Slot {
                     number: self.last_slot,
@@ -297,27 +297,27 @@ impl State {
     fn settle_line(&mut self, key: &Arc<str>, now_ms: u64, woken: &mut Woken) {
         let Some(line) = self.lines.get_mut(key) else { return };
         match line.turn {
-            Turn::Running { stalls_ms, .. } if now_ms < stalls_ms => return,
-            Turn::Running { .. } => line.turn = Turn::None,
-            Turn::Granted { slot } => {
+            RoundState::Running { stalls_ms, .. } if now_ms < stalls_ms => return,
+            RoundState::Running { .. } => line.turn = RoundState::None,
+            RoundState::Granted { slot } => {
                 line.drop_obsolete_calls(now_ms, woken);
                 match line.first_waiting().or(line.calls.front()) {
                     Some(call) => call.wake(woken),
                     None => self.slots.retain(|held| held.number != slot),
                 }
             }
-            Turn::None | Turn::Waiting => {}
+            RoundState::None | RoundState::Waiting => {}
         }
         if line.calls.is_empty() {
             // Calls expire in order, so the key is near the front.
-            if line.turn == Turn::Waiting
+            if line.turn == RoundState::Waiting
                 && let Some(index) = self.turns.iter().position(|waiting| waiting == key)
             {
                 self.turns.remove(index);
             }
             self.lines.remove(key);
-        } else if line.turn == Turn::None {
-            line.turn = Turn::Waiting;
+        } else if line.turn == RoundState::None {
+            line.turn = RoundState::Waiting;
             self.turns.push_back(Arc::clone(key));
         }
     }
@@ -330,15 +330,15 @@ impl State {
         let Some(index) = self.slots.iter().position(|slot| slot.expires_ms <= now_ms) else { return false };
         let Slot { number, key, .. } = self.slots.swap_remove(index);
         if let Some(line) = self.lines.get_mut(&key).filter(|line| line.turn.has_slot(number)) {
-            line.turn = Turn::None;
+            line.turn = RoundState::None;
             self.settle_line(&key, now_ms, woken);
         }
         true
     }
 }
 
-impl Line {
-    fn first_waiting(&self) -> Option<&Arc<Member>> {
+impl KeyQueue {
+    fn first_waiting(&self) -> Option<&Arc<SwapCall>> {
         self.calls.iter().find(|call| !call.progress.lock().has_left)
     }
 
@@ -376,7 +376,7 @@ impl Line {
     }
 
     /// Puts the calls of a lost swap before those that have arrived since.
-    fn requeue(&mut self, calls: Vec<Arc<Member>>) {
+    fn requeue(&mut self, calls: Vec<Arc<SwapCall>>) {
         for call in calls.into_iter().rev() {
             call.progress.lock().is_queued = true;
             self.calls.push_front(call);

@@ -1,7 +1,7 @@
 //! A call's side of the queue: it waits for its result, and runs the round if it is its key's turn.
 
-use super::member::Member;
-use super::queue::Next;
+use super::call::SwapCall;
+use super::queue::SwapStep;
 use super::round::Round;
 use crate::driver::backend::{QueuedRequest, Task};
 use crate::driver::call::{Step, Work};
@@ -13,13 +13,13 @@ use core::task::Waker;
 
 pub(super) struct SwapRequest {
     key: Arc<str>,
-    member: Arc<Member>,
+    member: Arc<SwapCall>,
     /// The round that this call runs, for itself and for others.
     round: Option<Task<()>>,
 }
 
 impl SwapRequest {
-    pub(super) fn new(key: Arc<str>, member: Arc<Member>) -> SwapRequest {
+    pub(super) fn new(key: Arc<str>, member: Arc<SwapCall>) -> SwapRequest {
         member.backend.queue.add(&key, &member);
         SwapRequest { key, member, round: None }
     }
@@ -36,9 +36,9 @@ impl QueuedRequest for SwapRequest {
             }
             let backend = &self.member.backend;
             match backend.queue.next(&self.key, &self.member, waker) {
-                Next::Done(result) => return Step::Done(result),
-                Next::Wait(wait_ms) => return Step::Sleep(Some(wait_ms)),
-                Next::Run { slot, calls } => {
+                SwapStep::Done(result) => return Step::Done(result),
+                SwapStep::Wait(wait_ms) => return Step::Sleep(Some(wait_ms)),
+                SwapStep::Run { slot, calls } => {
                     self.round = Some(Box::pin(Round::new(backend.clone(), Arc::clone(&self.key), slot, calls).run()));
                 }
             }

@@ -4,7 +4,7 @@
 //! requests expire in the queue earlier, and those that are sent still have time for a round trip.
 
 use super::Admitted;
-use super::period::Period;
+use super::period::ActivePeriod;
 use super::ratios::{EXPIRED_AGE, MARGIN_SLACK, MAX_MARGIN};
 
 /// The margin shrinks by 1 ms per this interval, so it tracks the slowest recent requests and recovers from a stall.
@@ -13,7 +13,7 @@ const DECAY_MS: u64 = 8;
 #[derive(Default)]
 pub(super) struct Margin {
     /// The period in which requests expire in the queue.
-    overflow: Period,
+    overflow: ActivePeriod,
     margin_ms: u64,
     measured_ms: u64,
 }

@@ -4,7 +4,7 @@
 //! would only keep it from counting. A growing latency tells the two apart.
 
 use super::Admitted;
-use super::period::Period;
+use super::period::ActivePeriod;
 use super::ratios::{FLOOD_FACTOR, HIGH_LATENCY, QUEUE_DELAY, STANDING_QUEUE, USELESS_SHEDDING_FACTOR};
 use super::wave::Wave;
 
@@ -16,7 +16,7 @@ const TRIAL_DEADLINES: u64 = 2;
 
 #[derive(Default)]
 pub(super) struct Overload {
-    period: Period,
+    period: ActivePeriod,
     /// The replies that started the period.
     first_wave: Wave,
     /// The checks that were shed and admitted since the period started.
@@ -84,7 +84,7 @@ impl Overload {
         // The server now answers `backlog` requests in `latency_ms`. This compares that with the start of the period.
         let has_lost_throughput = USELESS_SHEDDING_FACTOR * wave.backlog < self.first_wave.replies_in(wave.latency_ms);
         if self.period.includes(wave.began_ms) && has_short_backlog && has_lost_throughput {
-            self.period = Period::default();
+            self.period = ActivePeriod::default();
             // The same streak starts another period only if its latency grows by as much again.
             if let Some(streak) = &mut self.late_streak {
                 streak.growth_ms = wave.latency_ms;

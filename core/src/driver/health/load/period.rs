@@ -6,7 +6,7 @@ const CALM_DEADLINES: u64 = 3;
 const MAX_DEADLINES: u64 = 30;
 
 #[derive(Default)]
-pub(super) struct Period {
+pub(super) struct ActivePeriod {
     ends_ms: u64,
     /// `prolong` cannot move the end beyond this time.
     cap_ms: u64,
@@ -14,11 +14,11 @@ pub(super) struct Period {
     late_latency_ms: u64,
 }
 
-impl Period {
+impl ActivePeriod {
     /// Starts a period, or moves both the end and the cap of the current one.
     pub(super) fn start(&mut self, deadline_ms: u64, now_ms: u64) {
         if !self.includes(now_ms) {
-            *self = Period::default();
+            *self = ActivePeriod::default();
         }
         self.ends_ms = self.ends_ms.max(now_ms + CALM_DEADLINES * deadline_ms);
         self.cap_ms = self.cap_ms.max(now_ms + MAX_DEADLINES * deadline_ms);

@@ -7,7 +7,7 @@ use crate::quota::Limits;
 
 /// The store decided between `sent_ms` and `received_ms`. The denial expires by the first time, and its waits count from
 /// the second. So it denies no call that would pass, and tells nobody to retry too early.
-pub(super) struct Denial {
+pub(super) struct CachedDenial {
     decision: Decision,
     limits: Limits,
     /// The number of its ticket.
@@ -20,11 +20,17 @@ pub(super) struct Denial {
     pub(super) is_exact: bool,
 }
 
-impl Denial {
-    pub(super) fn new(decision: &Decision, ticket: &Ticket, is_exact: bool, clock: StoreClock, now_ms: u64) -> Denial {
+impl CachedDenial {
+    pub(super) fn new(
+        decision: &Decision,
+        ticket: &Ticket,
+        is_exact: bool,
+        clock: StoreClock,
+        now_ms: u64,
+    ) -> CachedDenial {
         let Ticket { limits, number, sent_ms, .. } = *ticket;
         let blocked_until_ms = if decision.blocked { clock.earliest_end_ms(decision) } else { 0 };
-        Denial { decision: *decision, limits, number, sent_ms, received_ms: now_ms, blocked_until_ms, is_exact }
+        CachedDenial { decision: *decision, limits, number, sent_ms, received_ms: now_ms, blocked_until_ms, is_exact }
     }
 
     pub(super) fn is_block(&self) -> bool {

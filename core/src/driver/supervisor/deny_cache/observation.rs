@@ -1,8 +1,8 @@
 //! What the result of a request teaches about its key.
 
-use super::denial::{Denial, StoreClock};
+use super::denial::{CachedDenial, StoreClock};
 use super::table::{Block, Entry};
-use super::unconfirmed::Unconfirmed;
+use super::unconfirmed::UnconfirmedBlocks;
 use super::{BlockChange, Ticket};
 use crate::decision::{Decision, Kind};
 use crate::key::KeyRef;
@@ -33,7 +33,7 @@ impl Observation<'_> {
                 let is_valid = is_newer && ticket.caches_denial && entry.returned < ticket.number;
                 if is_valid && (has_room || entry.denial.is_some()) {
                     let is_exact = entry.taken < ticket.number;
-                    entry.denial = Some(Denial::new(decision, ticket, is_exact, self.clock, self.now_ms));
+                    entry.denial = Some(CachedDenial::new(decision, ticket, is_exact, self.clock, self.now_ms));
                 }
             }
             (Operation::Decide { take: true, .. }, Some(_)) => {
@@ -59,7 +59,7 @@ impl Observation<'_> {
         &self,
         entry: &mut Entry,
         has_room: bool,
-        unconfirmed: &mut Unconfirmed,
+        unconfirmed: &mut UnconfirmedBlocks,
     ) -> BlockChange {
         let Observation { ticket, sequence, now_ms, .. } = *self;
         let blocked = self.decision().filter(|decision| decision.blocked);

@@ -1,6 +1,6 @@
 //! The keys in the deny cache. A key has an entry while it has a denial, a block or a request in flight.
 
-use super::denial::Denial;
+use super::denial::CachedDenial;
 use crate::hash::Seed;
 use crate::key::{KeyRef, LONG, StoredKey};
 use hashbrown::HashTable;
@@ -33,7 +33,7 @@ pub(super) struct Block {
 
 /// The last lockout that a denial in this process has started.
 #[derive(Clone, Copy)]
-pub(super) struct Lockout {
+pub(super) struct StartedLockout {
     pub(super) until_ms: u64,
     /// When its block was confirmed or missed the store.
     pub(super) settled: Option<u64>,
@@ -43,7 +43,7 @@ pub(super) struct Lockout {
 #[derive(Default)]
 pub(super) struct Entry {
     pub(super) id: Id,
-    pub(super) denial: Option<Denial>,
+    pub(super) denial: Option<CachedDenial>,
     pub(super) block: Option<Block>,
     /// The end of a block that has missed the store.
     pub(super) unconfirmed_until_ms: Option<u64>,
@@ -55,7 +55,7 @@ pub(super) struct Entry {
     /// When a `reset` or `clear` last started, and when one last started or ended.
     pub(super) reset_began: u64,
     pub(super) reset: u64,
-    pub(super) lockout: Option<Lockout>,
+    pub(super) lockout: Option<StartedLockout>,
 }
 
 impl Entry {

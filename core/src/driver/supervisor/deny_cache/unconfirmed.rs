@@ -11,7 +11,7 @@ const PASS_MS: u64 = 1_000;
 
 /// A ring: a block that is resent moves to the back, and a new one goes first, ahead of any stuck on a dead shard.
 #[derive(Default)]
-pub(super) struct Unconfirmed {
+pub(super) struct UnconfirmedBlocks {
     keys: VecDeque<(Id, OwnedKey)>,
     /// How many keys at the front still belong to the current pass.
     left_in_pass: usize,
@@ -20,7 +20,7 @@ pub(super) struct Unconfirmed {
     resender: Weak<()>,
 }
 
-impl Unconfirmed {
+impl UnconfirmedBlocks {
     pub(super) fn is_empty(&self) -> bool {
         self.keys.is_empty()
     }

@@ -24,8 +24,8 @@ use alloc::sync::Arc;
 use denial::StoreClock;
 use filter::Filter;
 use observation::Observation;
-use table::{Entry, Id, Lockout, Table};
-use unconfirmed::Unconfirmed;
+use table::{Entry, Id, StartedLockout, Table};
+use unconfirmed::UnconfirmedBlocks;
 
 /// More denials than this are not cached.
 const MAX_DENIALS: usize = 10_000;
@@ -47,7 +47,7 @@ pub(crate) struct DenyCache {
 #[derive(Default)]
 struct State {
     table: Table,
-    unconfirmed: Unconfirmed,
+    unconfirmed: UnconfirmedBlocks,
     /// A logical clock. It ticks when a request starts and when its result is observed.
     sequence: u64,
     clock: StoreClock,
@@ -183,7 +183,7 @@ impl DenyCache {
             _ if check.number < entry.reset => Err(0),
             Some(other) if other.settled.is_none_or(|settled| check.number < settled) => Err(other.until_ms),
             _ => {
-                entry.lockout = Some(Lockout { until_ms, settled: None });
+                entry.lockout = Some(StartedLockout { until_ms, settled: None });
                 Ok(())
             }
         })
@@ -220,7 +220,7 @@ impl DenyCache {
         self.update(|state| self.sweep_locked(state, now_ms));
     }
 
-    /// See [`Unconfirmed::claim_resender`].
+    /// See [`UnconfirmedBlocks::claim_resender`].
     pub(crate) fn claim_resender(&self, own: Option<Arc<()>>) -> Option<Arc<()>> {
         self.state.lock().unconfirmed.claim_resender(own)
     }

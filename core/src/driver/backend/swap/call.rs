@@ -12,7 +12,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::task::Waker;
 
-pub(super) struct Member {
+pub(super) struct SwapCall {
     query: Query<()>,
     pub(super) backend: SwapBackend,
     pub(super) times: Times,
@@ -33,9 +33,9 @@ pub(super) struct Progress {
     pub(super) has_lost_swap: bool,
 }
 
-impl Member {
-    pub(super) fn new(query: Query<()>, backend: SwapBackend, times: Times) -> Arc<Member> {
-        Arc::new(Member { query, backend, times, progress: Lock::default() })
+impl SwapCall {
+    pub(super) fn new(query: Query<()>, backend: SwapBackend, times: Times) -> Arc<SwapCall> {
+        Arc::new(SwapCall { query, backend, times, progress: Lock::default() })
     }
 
     /// Returns whether it must not be sent any more. A refund, a charge or a reset outlives its caller.
@@ -71,7 +71,7 @@ impl Member {
     }
 }
 
-impl BatchedCall for Arc<Member> {
+impl BatchedCall for Arc<SwapCall> {
     fn query(&self) -> Query<()> {
         self.query
     }
