@@ -1,4 +1,4 @@
-//! Why a call or a request fails.
+//! The errors of a call, and the failures of a request to a store.
 
 use crate::error::Error;
 use crate::queue::error::WaitError;
@@ -66,7 +66,8 @@ pub enum Failure {
     /// The store stays unusable until an operator acts. Failing open would lift the limit for good, so under `allow` the
     /// local fallback decides.
     Stuck(String),
-    /// A timeout: the store did not reply by the deadline, or the request could not be sent by then.
+    /// A timeout. From the driver, it means that the store did not reply by the deadline. From a remote store, it means
+    /// that the request expired in the store's queue inside this process, and was never sent.
     Silence(String),
 }
 
@@ -83,7 +84,7 @@ impl Failure {
         Failure::Error("the store has no lease IDs".into())
     }
 
-    /// Returns whether the store works.
+    /// Returns whether the store works, although it could not serve this request. Then a check does not fail open.
     #[must_use]
     pub fn is_busy(&self) -> bool {
         self.is_temporary() || matches!(self, Failure::Exhausted(_) | Failure::Outdated(_))
@@ -95,7 +96,7 @@ impl Failure {
         matches!(self, Failure::Busy(_) | Failure::Contended(_))
     }
 
-    /// Returns whether a store that ends a request with this failure may have executed it. All others are rejections.
+    /// Returns whether a store that returned this failure may have executed the request. Other failures are rejections.
     pub(super) fn may_have_run(&self) -> bool {
         matches!(self, Failure::Error(_))
     }

@@ -1,4 +1,4 @@
-//! What files and servers call a limiter. The names are part of stored data, so they never change.
+//! The names of a limiter in files and on servers. They are part of stored data, so they never change.
 
 use crate::decimal::Decimal;
 use crate::policy::Policy;

@@ -1,4 +1,4 @@
-//! What the driver sends to a backend.
+//! The requests that the driver sends to a backend.
 
 use crate::decision::Decision;
 use crate::operation::Operation;
@@ -29,23 +29,24 @@ pub enum Query<K> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LeaseId(pub [u8; 12]);
 
-/// What a store does with a lease. Each action is atomic and idempotent.
+/// What a store does with a lease, which is one job's place in a concurrency limit. Each action is atomic and idempotent.
 ///
 /// The sliding window's log stays the only count. Beside it, the store maps each ID to the time of its grant. An ID is
-/// *held* while the log has an unexpired grant at that time.
+/// *held* while the log has an unexpired grant at that time. A *tombstone* marks an ID as released.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeaseAction {
-    /// Moves the grant of a held ID to now, whatever the limit. For another ID it is a check of one permit, which records
-    /// the ID if it is allowed. A block or a tombstone denies it, and a denial changes nothing. The reply is a decision.
+    /// Acquires or renews the lease. The grant of a held ID moves to now, whatever the limit. For another ID it is a check
+    /// of one permit, which records the ID if it is allowed. A block or a tombstone denies it, and a denial changes
+    /// nothing. The reply is a decision.
     Put,
     /// Releases the grant of a held ID, and forgets the ID. A tombstone stays. The reply is the count of released grants.
     Drop,
-    /// Like `Drop`, but leaves a tombstone for one window, so that a put in flight cannot revive the lease.
+    /// Like `Drop`, but leaves a tombstone for one window, so that a `Put` in flight cannot revive the lease.
     Bury,
 }
 
 impl<K> Query<K> {
-    /// Returns the operation whose rules it follows in the driver.
+    /// Returns the operation that the driver treats this query as, such as a check for a `Put`.
     #[inline]
     pub fn operation(self) -> Operation<K> {
         match self {

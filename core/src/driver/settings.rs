@@ -8,12 +8,15 @@ use core::fmt;
 /// How long a call waits for its store by default, connecting included.
 pub const DEFAULT_DEADLINE_MS: u64 = 1_000;
 
-/// What decides a check while the store has failed.
+/// What decides a check while the store has failed. Users know this option as `on_store_error`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnFailure {
     #[default]
+    /// Fail open.
     Allow,
+    /// Fail closed.
     Deny,
+    /// Let the local fallback decide.
     Local,
 }
 
@@ -34,12 +37,13 @@ impl OnFailure {
 pub struct Settings {
     pub deadline_ms: u64,
     pub on_failure: OnFailure,
+    /// For how long the deny cache may repeat a denial.
     pub refusal_memory_ms: u64,
     pub max_identities: u64,
     pub max_waiters: u32,
     pub lockout_ms: Option<u64>,
-    /// Whether a limit gets a file if it has none, and an entry in the catalog. If not, a file also keeps its
-    /// `max_identities`.
+    /// Whether opening the limit creates its file and its entry in the catalog. A tool that only inspects a limit sets
+    /// this to false, which also leaves an existing file's `max_identities` unchanged.
     pub creates: bool,
     /// Replaces the store's clock. Deadlines do not use it.
     pub clock: Option<Clock>,

@@ -1,9 +1,9 @@
-//! What it means that a caller's timer has fired before the store's reply.
+//! The meaning of a timeout, which happens when a caller's timer fires before the store's reply.
 //!
 //! A request has two limits. The *deadline* is how long a healthy store may take. The caller's *timeout* is how long
 //! that caller will wait, which can be shorter or longer.
 
-/// How long a background task waits for a reply.
+/// How long a background task waits for a reply whose caller has left.
 pub(super) const LATE_MS: u64 = 10_000;
 pub(super) const TIMED_OUT: &str = "no answer before the timeout";
 

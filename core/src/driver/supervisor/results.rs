@@ -1,4 +1,4 @@
-//! What a process learns from the result of a request: updates to the deny cache and the fallback, and wake-ups of waiters.
+//! The effects of a request's result on its process: the deny cache, the fallback's blocks, warnings and waiters.
 
 use crate::driver::health::Health;
 use crate::driver::request::mode::Mode;
