@@ -1,6 +1,10 @@
-//! A call over several limiters: it takes the permits of all, or of none.
+//! The calls over several limiters, `check_all` and `consume_all`, which take permits from all of them or from none.
 //!
-//! It takes the parts one after the other, and rolls them back after a denial.
+//! A *part* is one limiter with a key and a cost. The call takes the permits of one part after the other. After a denial
+//! it rolls back what it has taken, and peeks at the parts after the denied one to report the longest wait.
+//!
+//! Permits that the call may still roll back are *provisional*, and a [`Hold`] marks their key for other calls of this
+//! process. A denial that provisional permits may have caused starts a lockout only if the permits are kept.
 
 mod waiting;
 
@@ -30,7 +34,7 @@ type AllResult = Result<Decisions, CallError>;
 
 /// The result of a call over several limiters, such as [`check_all`](crate::check_all).
 ///
-/// The compiler warns if it is dropped, because `?` does not stop at a denial:
+/// The compiler warns if the result is unused, because `?` does not stop at a denial:
 ///
 /// ```compile_fail
 /// #![deny(unused_must_use)]
@@ -59,17 +63,18 @@ impl Decisions {
     }
 }
 
+/// One limiter of the call, with its key and cost.
 struct Part<L> {
     member: Member<L>,
     key: OwnedKey,
     cost: u32,
-    /// What it has taken, and the caller has not received.
+    /// The decision that allowed this part, until it is returned to the caller or rolled back.
     grant: Option<Decision>,
-    /// Marks its permits as provisional, from the request until they are denied, kept or rolled back.
+    /// Marks the part's permits as provisional, until they are denied, kept or rolled back.
     hold: Option<Hold>,
 }
 
-/// The request that is in flight for a part.
+/// The kind of request that is in flight for a part.
 #[derive(Clone, Copy)]
 enum Stage {
     Take,
@@ -81,14 +86,18 @@ enum Stage {
 pub struct All<L: Deref<Target = Limiter> = Arc<Limiter>> {
     parts: Vec<Part<L>>,
     at_ms: Option<u64>,
+    /// False for `consume_all`, which never starts a lockout, even with a timeout of 0.
     can_lock_out: bool,
+    /// Set for a `consume_all` that may wait.
     waiter: Option<Waiter>,
+    /// The denial with the longest wait so far, and the index of its part.
     refusal: Option<(usize, Decision)>,
     is_rolling_back: bool,
-    /// The next part to peek at after a denial.
-    unseen: usize,
+    /// The index of the next part to peek at after a denial.
+    next_peek: usize,
+    /// The request in flight, and the index of its part.
     call: Option<(usize, Stage, ReplyCall)>,
-    /// The wait for a part. It advances once the other parts are rolled back.
+    /// The wait for a part's permits, and that part's index. The wait advances only after all rollbacks have ended.
     wait: Option<(usize, Wait)>,
 }
 
@@ -111,15 +120,17 @@ impl All {
 }
 
 impl<L: Deref<Target = Limiter>> All<L> {
-    /// Validates all parts.
+    /// Validates all parts, and creates a `check_all`. If a cost exceeds its limit, the call is denied without a request.
     pub(crate) fn check<'a>(
         given: impl Iterator<Item = (Member<L>, KeyRef<'a>, u64)>,
         at_ms: Option<u64>,
     ) -> Result<All<L>, CallError> {
         validate_time(at_ms)?;
-        let (mut parts, mut refusal) = (Vec::<Part<L>>::new(), None);
+        let mut parts = Vec::<Part<L>>::new();
+        let mut refusal = None;
         for (index, (member, key, cost)) in given.enumerate() {
-            let (key, cost) = (OwnedKey::new(key), validate_cost(cost)?);
+            let key = OwnedKey::new(key);
+            let cost = validate_cost(cost)?;
             if parts.iter().any(|part| part.key == key && part.member.shares_counts_with(&member)) {
                 let part = String::from("part ") + Decimal::of(index as u64).as_str();
                 let rule =
@@ -132,13 +143,14 @@ impl<L: Deref<Target = Limiter>> All<L> {
                 ));
             }
             if refusal.is_none() && member.exceeds_limit(cost) {
-                let (policies, now_ms) = (validate(member.policies())?, at_ms.unwrap_or_else(|| member.time_ms()));
+                let policies = validate(member.policies())?;
+                let now_ms = at_ms.unwrap_or_else(|| member.time_ms());
                 refusal = Some((index, exceeds_limit(&Stack::new(policies), Action::Take(cost), now_ms)));
             }
             parts.push(Part { member, key, cost, grant: None, hold: None });
         }
         Ok(All {
-            unseen: parts.len(),
+            next_peek: parts.len(),
             parts,
             at_ms,
             can_lock_out: true,
@@ -172,19 +184,27 @@ impl<L: Deref<Target = Limiter>> All<L> {
 
     fn advance_call(&mut self, waker: &Waker) -> Result<Result<(), CallError>, Sleep> {
         let Some((index, stage, call)) = &mut self.call else { return Ok(Ok(())) };
-        let (index, stage, step) = (*index, *stage, call.poll(waker));
+        let index = *index;
+        let stage = *stage;
+        let step = call.poll(waker);
         if call.is_denied() {
-            // Before its lockout, a denied check waits for all holds on its key. Two such checks must not wait for each other.
+            // Before a denied check starts a lockout, it waits for the holds on its key to end. This call gives up its
+            // holds now, or it could wait for itself, or for another `check_all` that is waiting for this one.
             self.parts[index].hold = None;
             self.give_up_grants();
         }
         let reply = step.into_result()?;
         self.call = None;
-        Ok(reply.map(|reply| match stage {
+        let reply = match reply {
+            Ok(reply) => reply,
+            Err(error) => return Ok(Err(error)),
+        };
+        match stage {
             Stage::Take => self.receive_take(index, reply.decision()),
             Stage::Peek => self.receive_peek(index, reply.decision()),
             Stage::RollBack => self.parts[index].hold = None,
-        }))
+        }
+        Ok(Ok(()))
     }
 
     fn receive_take(&mut self, index: usize, decision: Decision) {
@@ -203,13 +223,16 @@ impl<L: Deref<Target = Limiter>> All<L> {
         }
         self.give_up_grants();
         let decision = if self.waiter.is_some() { timed_out(decision) } else { decision };
-        (self.refusal, self.unseen) = (Some((index, decision)), index + 1);
+        self.refusal = Some((index, decision));
+        self.next_peek = index + 1;
     }
 
     fn receive_peek(&mut self, index: usize, decision: Decision) {
-        // While the store is busy, a call that waits is only told to pause.
+        // If neither the store nor the fallback decides, a waiting call gets a denial with a short, fixed pause. That
+        // pause says nothing about the limit, so it is not reported as the longest wait.
         let is_pause = self.waiter.is_some() && decision.decided_by == DecidedBy::Nobody;
-        if let Some((_, known)) = self.refusal.filter(|(_, known)| decision.retry_after_ms > known.retry_after_ms)
+        if let Some((_, known)) = self.refusal
+            && decision.retry_after_ms > known.retry_after_ms
             && !is_pause
         {
             self.refusal = Some((index, Decision { timed_out: known.timed_out, ..decision }));
@@ -232,14 +255,15 @@ impl<L: Deref<Target = Limiter>> All<L> {
             }
             self.is_rolling_back = false;
         }
-        let index = self.unseen;
+        let index = self.next_peek;
         if self.refusal.is_none() || self.parts.get(index)?.member.only_counts() {
             return None;
         }
-        self.unseen += 1;
+        self.next_peek += 1;
         Some((index, Stage::Peek, self.decide(index, false)))
     }
 
+    /// Starts a check of a part, or a peek if `take` is false.
     fn decide(&mut self, index: usize, take: bool) -> ReplyCall {
         let mode = if self.waiter.is_some() { Mode::Waiting { left_ms: self.left_ms() } } else { Mode::Immediate };
         let needs_hold = take && self.parts[index].member.remote().is_some() && self.is_provisional(index);
@@ -248,20 +272,24 @@ impl<L: Deref<Target = Limiter>> All<L> {
         member.decide(key.as_key(), *cost, take, self.at_ms, mode)
     }
 
-    /// Returns whether a grant of this part could be rolled back a round trip later.
+    /// Returns whether a grant of this part needs a hold, because it could be rolled back a round trip later. That is the
+    /// case if another part has yet to be taken, and any part is in a remote store.
     fn is_provisional(&self, index: usize) -> bool {
         let is_missing =
             |(other, part): (usize, &Part<L>)| other != index && (self.is_rolling_back || part.grant.is_none());
         self.parts.iter().enumerate().any(is_missing) && self.parts.iter().any(|part| part.member.remote().is_some())
     }
 
+    /// Marks all grants for rollback, and tells other calls that their permits will return. It sends no request.
     fn give_up_grants(&mut self) {
         self.is_rolling_back = self.parts.iter().any(|part| part.grant.is_some());
         self.parts.iter_mut().filter_map(|part| part.hold.as_mut()).for_each(Hold::will_return);
     }
 
+    /// Starts the rollback of the last part that has a grant, if there is one.
     fn roll_back_last(&mut self) -> Option<(usize, ReplyCall)> {
-        let (index, left_ms) = (self.parts.iter().rposition(|part| part.grant.is_some())?, self.left_ms());
+        let index = self.parts.iter().rposition(|part| part.grant.is_some())?;
+        let left_ms = self.left_ms();
         let Part { member, key, grant, .. } = &mut self.parts[index];
         Some((index, member.roll_back(key.as_key(), grant.take()?, self.at_ms, left_ms)))
     }
@@ -269,7 +297,11 @@ impl<L: Deref<Target = Limiter>> All<L> {
 
 impl Work<AllResult> for All {
     fn poll(&mut self, waker: &Waker) -> Result<AllResult, Sleep> {
-        self.advance(waker).inspect_err(|_| self.note_poll(waker))
+        let result = self.advance(waker);
+        if result.is_err() {
+            self.note_poll(waker);
+        }
+        result
     }
 
     #[cfg(feature = "std")]
@@ -283,11 +315,13 @@ impl Work<AllResult> for All {
     }
 }
 
-/// An error or a cancellation rolls the permits back. Those requests continue without a caller.
+/// Rolls back the permits of a call that has failed or was cancelled. The rollbacks continue in the background.
 impl<L: Deref<Target = Limiter>> Drop for All<L> {
     fn drop(&mut self) {
         if let Some((index, mut wait)) = self.wait.take() {
-            wait.hold.iter_mut().for_each(Hold::will_return);
+            if let Some(hold) = &mut wait.hold {
+                hold.will_return();
+            }
             wait.leave(&self.parts[index].member);
         }
         self.give_up_grants();
