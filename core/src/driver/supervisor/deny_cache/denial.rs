@@ -1,50 +1,65 @@
-//! One cached denial, and how it ages.
+//! A cached denial, and the estimate of the store's clock that tells when a block ends.
 
 use super::Ticket;
 use crate::decision::Decision;
 use crate::operation::Reply;
 use crate::quota::Limits;
 
-/// The store decided between `sent_ms` and `received_ms`. The denial expires by the first time, and its waits count from
-/// the second. So it denies no call that would pass, and tells nobody to retry too early.
+/// A denial that the store has decided at some time between `sent_ms` and `received_ms`.
+///
+/// Expiry counts from `sent_ms`, so the cache denies no call that the store would allow. The reported waits count from
+/// `received_ms`, so no caller is told to retry too early.
 pub(super) struct CachedDenial {
     decision: Decision,
+    /// The limits under which the check was denied. A view of the same counters can have others.
     limits: Limits,
-    /// The number of its ticket.
+    /// The sequence number (logical time) at which the denied request started.
     pub(super) number: u64,
     sent_ms: u64,
     pub(super) received_ms: u64,
-    /// The earliest end of its block, or 0.
+    /// The earliest time at which the key's block can end, or 0 if the key was not blocked.
     blocked_until_ms: u64,
-    /// False once this process may have taken more permits. Then it is only a lower bound of the wait.
-    pub(super) is_exact: bool,
+    /// Whether the denial may answer a check in place of the store. False once the key's counters may have changed, as
+    /// when this process has taken more permits. The denial then only gives a lower bound of the wait.
+    pub(super) is_repeatable: bool,
 }
 
 impl CachedDenial {
     pub(super) fn new(
         decision: &Decision,
         ticket: &Ticket,
-        is_exact: bool,
+        is_repeatable: bool,
         clock: StoreClock,
         now_ms: u64,
     ) -> CachedDenial {
         let Ticket { limits, number, sent_ms, .. } = *ticket;
         let blocked_until_ms = if decision.blocked { clock.earliest_end_ms(decision) } else { 0 };
-        CachedDenial { decision: *decision, limits, number, sent_ms, received_ms: now_ms, blocked_until_ms, is_exact }
+        CachedDenial {
+            decision: *decision,
+            limits,
+            number,
+            sent_ms,
+            received_ms: now_ms,
+            blocked_until_ms,
+            is_repeatable,
+        }
     }
 
     pub(super) fn is_block(&self) -> bool {
         self.decision.blocked
     }
 
-    pub(super) fn holds(&self, now_ms: u64) -> bool {
+    /// Returns whether the denied check would still be denied, because its wait has not passed.
+    pub(super) fn is_valid_at(&self, now_ms: u64) -> bool {
         now_ms.checked_sub(self.sent_ms).is_some_and(|age_ms| Some(age_ms) < self.decision.retry_after_ms)
     }
 
-    /// Takes note of the permits that a later read has found. Returns whether they are enough for the denied cost.
+    /// Returns whether a later read has found enough permits for the denied cost.
+    ///
+    /// If the read has found more permits than the denial predicts, the denial takes that count and is no longer repeated.
     pub(super) fn is_refuted(&mut self, read: &Ticket, reply: &Reply, now_ms: u64) -> bool {
         let permits = match reply {
-            // What is used is the same in every view.
+            // Views differ only in their limits, so the used permits (`usage.cost`) are the same in all of them.
             Reply::Decision(usage) if read.is_usage && usage.policy == self.decision.policy => {
                 self.decision.limit.saturating_sub(usage.cost)
             }
@@ -52,30 +67,38 @@ impl CachedDenial {
             _ => reply.permits(),
         };
         if self.extrapolate(self.limits, permits, now_ms).is_some() {
-            (self.decision.remaining, self.is_exact) = (permits, false);
+            self.decision.remaining = permits;
+            self.is_repeatable = false;
         }
         permits >= self.decision.cost
     }
 
-    /// Returns the denial for the same check, if it is younger than `max_age_ms` and all its fields still hold.
+    /// Returns the denial for a check with the same limits and cost, if the denial is younger than `max_age_ms` and all
+    /// its fields are still correct.
     pub(super) fn repeat(&self, limits: Limits, cost: u32, max_age_ms: u64, now_ms: u64) -> Option<Decision> {
         // `remaining` changes after `reset_after_ms`.
         let is_fresh = now_ms < self.sent_ms + max_age_ms.min(self.decision.reset_after_ms);
-        let is_same = self.is_exact && (self.limits, self.decision.cost) == (limits, cost);
+        let is_same = self.is_repeatable && self.limits == limits && self.decision.cost == cost;
         let aged = self.aged(self.decision, now_ms);
-        (is_fresh && is_same && self.holds(now_ms) && aged.blocked == self.decision.blocked).then_some(aged)
+        (is_fresh && is_same && self.is_valid_at(now_ms) && aged.blocked == self.decision.blocked).then_some(aged)
     }
 
-    /// Returns a denial for any cost that cannot pass yet.
+    /// Derives a denial for any `cost`, if the cached one shows that this cost cannot be allowed yet.
     pub(super) fn extrapolate(&self, limits: Limits, cost: u32, now_ms: u64) -> Option<Decision> {
         let mut decision = Decision { cost, ..self.decision };
         if cost < self.decision.cost {
+            // A smaller cost may be allowed as soon as `remaining` increases.
             decision.retry_after_ms = Some(decision.reset_after_ms);
         }
-        let holds = self.holds(now_ms) && Some(now_ms - self.sent_ms) < decision.retry_after_ms;
-        (holds && self.limits == limits && decision.remaining < cost).then(|| self.aged(decision, now_ms))
+        let is_valid = self.is_valid_at(now_ms) && Some(now_ms - self.sent_ms) < decision.retry_after_ms;
+        if is_valid && self.limits == limits && decision.remaining < cost {
+            Some(self.aged(decision, now_ms))
+        } else {
+            None
+        }
     }
 
+    /// Advances a decision's times to `now_ms`. The `at_ms` of a blocked decision stays, because it is the end of the block.
     fn aged(&self, decision: Decision, now_ms: u64) -> Decision {
         let elapsed_ms = now_ms.saturating_sub(self.received_ms);
         Decision {
@@ -88,28 +111,32 @@ impl CachedDenial {
     }
 }
 
-/// The last reading of the store's clock: it showed `store_ms` at some time between `sent_ms` and `received_ms`.
+/// The last reading of the store's clock, which showed `store_ms` at some time between `sent_ms` and `received_ms`.
 ///
-/// A blocked decision has the end of its block in `at_ms`, by that clock. Its waits can be much longer than the block.
+/// The reading converts the end of a block to this process's clock. A blocked decision has that end in `at_ms`, by the
+/// store's clock. The decision's waits are no substitute, because they can be much longer than the block.
 #[derive(Clone, Copy, Default)]
 pub(super) struct StoreClock {
     store_ms: u64,
     sent_ms: u64,
+    /// `None` before the first reading.
     received_ms: Option<u64>,
 }
 
 impl StoreClock {
+    /// Takes a reading from a decision, unless the key is blocked: `at_ms` is then not the store's current time.
     pub(super) fn observe(&mut self, decision: &Decision, sent_ms: u64, received_ms: u64) {
         if !decision.blocked {
             *self = StoreClock { store_ms: decision.at_ms, sent_ms, received_ms: Some(received_ms) };
         }
     }
 
-    /// Before the first reading, this assumes that both clocks agree.
+    /// Returns the earliest local time at which a block can end. Before the first reading, the clocks are assumed to agree.
     fn earliest_end_ms(self, blocked: &Decision) -> u64 {
         blocked.at_ms.saturating_add(self.sent_ms).saturating_sub(self.store_ms)
     }
 
+    /// Returns the latest local time at which a block can end. Before the first reading, the only bound is `reset_after_ms`.
     pub(super) fn latest_end_ms(self, blocked: &Decision, now_ms: u64) -> u64 {
         let by_clock =
             self.received_ms.map(|received_ms| blocked.at_ms.saturating_add(received_ms).saturating_sub(self.store_ms));

@@ -1,12 +1,12 @@
-//! Tells without a lock that a key has no block, so that checks in the file store stay fast.
+//! A Bloom filter of the blocked keys. Readers take no lock, so checks of other keys in the file store stay fast.
 
 use crate::sync::{AtomicU64, Once, Ordering};
 use alloc::vec::Vec;
 
-/// 8 kB. With 10,000 blocks, one key in seven is a false positive.
+/// The filter takes 8 kB. With 10,000 blocks, one key in seven is a false positive.
 const WORDS: usize = 1_024;
 
-/// One bit for each key's hash. It is changed only under the lock of the cache.
+/// A bit set in which each key's hash selects one bit. Writers must hold the lock of the deny cache.
 #[derive(Default)]
 pub(super) struct Filter {
     /// 1 while any bit is set.
@@ -33,10 +33,13 @@ impl Filter {
         self.is_used.store(1, Ordering::Relaxed);
     }
 
-    /// Removes all other keys. A reader never misses one of these meanwhile.
+    /// Rebuilds the filter from `hashes`. Each word is replaced in one step, so a concurrent reader never misses a kept key.
     pub(super) fn keep_only(&self, hashes: impl Iterator<Item = u64>) {
-        let Some(words) = self.words.get().filter(|_| self.is_used()) else { return };
-        // On the heap, because the caller's stack may be small.
+        let Some(words) = self.words.get() else { return };
+        if !self.is_used() {
+            return;
+        }
+        // The buffer is on the heap, because the caller's stack may be small.
         let mut kept = alloc::vec![0; WORDS];
         hashes.map(position).for_each(|(word, bit)| kept[word] |= bit);
         words.iter().zip(&kept).for_each(|(word, kept)| word.store(*kept, Ordering::Relaxed));
@@ -44,6 +47,7 @@ impl Filter {
     }
 }
 
+/// Returns the index of a hash's word, and the mask of its bit.
 fn position(hash: u64) -> (usize, u64) {
     let [low, high, bit, ..] = hash.to_le_bytes();
     (usize::from(u16::from_le_bytes([low, high])) % WORDS, 1 << (bit % 64))

@@ -1,15 +1,18 @@
-//! The keys in the deny cache. A key has an entry while it has a denial, a block or a request in flight.
+//! The hash table of the deny cache. A key has an entry while it has a denial, a block or a request in flight.
+//!
+//! A field that ends in `_seq` is a sequence number: a reading of the cache's logical clock, or 0 for "never".
 
 use super::denial::CachedDenial;
 use crate::hash::Seed;
 use crate::key::{KeyRef, LONG, StoredKey};
 use hashbrown::HashTable;
 
-/// A key of a fixed size, with its hash.
+/// A key in a form of fixed size, with its hash. A key of more than 64 bytes is replaced by its digest.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Id {
     pub(super) hash: u64,
     words: [u64; LONG],
+    /// The key's length and kind.
     tag: u64,
 }
 
@@ -23,38 +26,43 @@ impl Id {
 /// A block that the store has reported.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Block {
-    /// The end of the block by the clock of this process. It is an estimate that errs late.
+    /// The end of the block by the clock of this process. This estimate can be too late, but not too early.
     pub(super) until_ms: u64,
-    /// When the last reply with it was observed.
-    pub(super) seen: u64,
-    /// When this process last sent it, or 0.
-    pub(super) made: u64,
+    /// When the last reply that reported the block was observed.
+    pub(super) seen_seq: u64,
+    /// When this process last sent the block, or 0 if it has only seen the block in replies.
+    pub(super) made_seq: u64,
 }
 
-/// The last lockout that a denial in this process has started.
+/// A lockout that this process has started: a block of the key in response to a denied check.
 #[derive(Clone, Copy)]
 pub(super) struct StartedLockout {
     pub(super) until_ms: u64,
-    /// When its block was confirmed or missed the store.
-    pub(super) settled: Option<u64>,
+    /// When the request for the block succeeded or failed. `None` until then.
+    pub(super) result_seq: Option<u64>,
 }
 
-/// The state of one key. Each "when" without a unit is a sequence number of the cache: a logical clock, not a time.
+/// The state of one key.
 #[derive(Default)]
 pub(super) struct Entry {
     pub(super) id: Id,
+    /// The store's last denial.
     pub(super) denial: Option<CachedDenial>,
+    /// The block that the store has reported.
     pub(super) block: Option<Block>,
-    /// The end of a block that has missed the store.
+    /// The end of an *unconfirmed* block: one whose request has failed, and which waits to be resent.
     pub(super) unconfirmed_until_ms: Option<u64>,
-    /// The requests in flight. The fields below matter only to them.
+    /// The number of requests in flight. The fields below only serve to detect events that race with those requests.
     pub(super) requests: u32,
-    /// When this process last learned that it may have taken permits, and that it has returned some.
-    pub(super) taken: u64,
-    pub(super) returned: u64,
-    /// When a `reset` or `clear` last started, and when one last started or ended.
-    pub(super) reset_began: u64,
-    pub(super) reset: u64,
+    /// When this process last learned that it may have taken permits, or blocked the key.
+    pub(super) taken_seq: u64,
+    /// When this process last returned permits, by a refund, a release or a reset.
+    pub(super) returned_seq: u64,
+    /// When a `reset` or `clear` last started.
+    pub(super) reset_began_seq: u64,
+    /// When a `reset` or `clear` last started or ended.
+    pub(super) reset_seq: u64,
+    /// The last lockout, so that concurrent denials start only one.
     pub(super) lockout: Option<StartedLockout>,
 }
 
@@ -67,26 +75,41 @@ impl Entry {
         self.block.map(|block| block.until_ms).max(self.unconfirmed_until_ms).unwrap_or(0)
     }
 
+    /// Records a write that may have made the wait longer than the cached denial says.
     pub(super) fn note_taken(&mut self, sequence: u64) {
-        self.taken = sequence;
-        self.denial.iter_mut().for_each(|denial| denial.is_exact = false);
+        self.taken_seq = sequence;
+        self.stop_repeating();
     }
 
+    /// Keeps the denial for the local fallback, but no longer lets it answer a check in place of the store.
+    pub(super) fn stop_repeating(&mut self) {
+        if let Some(denial) = &mut self.denial {
+            denial.is_repeatable = false;
+        }
+    }
+
+    /// Forgets the key's denial, blocks and lockout, because a reset starts at the sequence number `number`.
     pub(super) fn begin_reset(&mut self, number: u64) {
-        *self = Entry { id: self.id, requests: self.requests, reset_began: number, ..Entry::default() };
+        *self = Entry { id: self.id, requests: self.requests, reset_began_seq: number, ..Entry::default() };
         self.end_reset(number, number);
     }
 
-    /// Forgets what requests have shown while the reset with this number was in flight. They may have overtaken it.
+    /// Records the end of the reset that started at `number`, and forgets the denial and the block cached meanwhile.
+    ///
+    /// Their requests may have reached the store before the reset. A block stays only if this process sent it after the
+    /// reset had started.
     pub(super) fn end_reset(&mut self, number: u64, sequence: u64) {
-        (self.denial, self.returned, self.reset) = (None, sequence, sequence);
-        self.block.take_if(|block| block.made < number);
+        self.denial = None;
+        self.returned_seq = sequence;
+        self.reset_seq = sequence;
+        self.block.take_if(|block| block.made_seq < number);
     }
 
     fn is_needed(&self) -> bool {
         self.requests > 0 || self.denial.is_some() || self.has_block()
     }
 
+    /// Returns what the entry adds to [`Table::denials`] and [`Table::blocks`].
     fn counts(&self) -> [usize; 2] {
         [self.denial.is_some().into(), self.block.is_some().into()]
     }
@@ -95,8 +118,9 @@ impl Entry {
 #[derive(Default)]
 pub(super) struct Table {
     entries: HashTable<Entry>,
-    /// How many entries have a denial, and how many a block.
+    /// How many entries have a denial.
     pub(super) denials: usize,
+    /// How many entries have a block that the store has reported.
     pub(super) blocks: usize,
 }
 
@@ -109,7 +133,7 @@ impl Table {
         self.entries.iter()
     }
 
-    /// Changes the entry of a key, which is empty for a new key. It is stored only as long as it holds something.
+    /// Changes the entry of a key. A new key starts with an empty entry, and an entry that is no longer needed is removed.
     pub(super) fn update<T>(&mut self, id: &Id, change: impl FnOnce(&mut Entry) -> T) -> T {
         let mut entry = self.remove(id);
         let result = change(&mut entry);
@@ -118,14 +142,17 @@ impl Table {
     }
 
     pub(super) fn update_all(&mut self, mut change: impl FnMut(&mut Entry)) {
-        (self.denials, self.blocks) = (0, 0);
+        self.denials = 0;
+        self.blocks = 0;
         self.entries.retain(|entry| {
             change(entry);
             let [denials, blocks] = entry.counts();
-            (self.denials, self.blocks) = (self.denials + denials, self.blocks + blocks);
+            self.denials += denials;
+            self.blocks += blocks;
             entry.is_needed()
         });
         if self.entries.is_empty() {
+            // `retain` does not free the table's memory.
             self.entries = HashTable::new();
         }
     }
@@ -136,14 +163,16 @@ impl Table {
         };
         let (entry, _) = found.remove();
         let [denials, blocks] = entry.counts();
-        (self.denials, self.blocks) = (self.denials - denials, self.blocks - blocks);
+        self.denials -= denials;
+        self.blocks -= blocks;
         entry
     }
 
     fn insert(&mut self, entry: Entry) {
         if entry.is_needed() {
             let [denials, blocks] = entry.counts();
-            (self.denials, self.blocks) = (self.denials + denials, self.blocks + blocks);
+            self.denials += denials;
+            self.blocks += blocks;
             self.entries.insert_unique(entry.id.hash, entry, |entry| entry.id.hash);
         }
     }

@@ -1,4 +1,4 @@
-//! The blocks that have missed the store, in the order in which they are resent.
+//! The resend queue of *unconfirmed* blocks: those whose request to the store has failed.
 
 use super::MAX_BLOCKS;
 use super::table::Id;
@@ -6,17 +6,19 @@ use crate::key::{KeyRef, OwnedKey};
 use alloc::collections::VecDeque;
 use alloc::sync::{Arc, Weak};
 
-/// The pause between two passes over the blocks.
+/// The pause between two passes. A pass resends each block once.
 const PASS_MS: u64 = 1_000;
 
-/// A ring: a block that is resent moves to the back, and a new one goes first, ahead of any stuck on a dead shard.
+/// A round-robin queue of keys. A key moves to the back when its block is resent. A new key goes to the front, so that it
+/// does not wait behind blocks that are stuck on a dead shard.
 #[derive(Default)]
 pub(super) struct UnconfirmedBlocks {
     keys: VecDeque<(Id, OwnedKey)>,
     /// How many keys at the front still belong to the current pass.
     left_in_pass: usize,
+    /// The earliest start of the next pass.
     next_pass_ms: u64,
-    /// Alive while a background task resends.
+    /// The token of the background task that resends. The token is dropped with the task, so another task can then start.
     resender: Weak<()>,
 }
 
@@ -35,7 +37,7 @@ impl UnconfirmedBlocks {
         has_room
     }
 
-    /// The search starts at the back, where a key is right after it was resent.
+    /// Removes a key. The search starts at the back, because a key that has just been resent is there.
     pub(super) fn remove(&mut self, id: &Id) {
         if let Some(index) = self.keys.iter().rposition(|(own, _)| own == id) {
             self.keys.remove(index);
@@ -53,16 +55,22 @@ impl UnconfirmedBlocks {
         if self.left_in_pass == 0 && now_ms >= self.next_pass_ms {
             self.left_in_pass = self.keys.len();
         }
-        (self.left_in_pass, self.next_pass_ms) = (self.left_in_pass.checked_sub(1)?, now_ms + PASS_MS);
+        self.left_in_pass = self.left_in_pass.checked_sub(1)?;
+        self.next_pass_ms = now_ms + PASS_MS;
         let key = self.keys.pop_front()?;
         self.keys.push_back(key);
         self.keys.back()
     }
 
-    /// Returns the token of the one background task, as long as there are blocks to resend. That task passes its `own`.
+    /// Returns the token that lets one background task resend, or `None` if the queue is empty or the token is taken.
+    ///
+    /// The running task passes its token as `own`, to renew it.
     pub(super) fn claim_resender(&mut self, own: Option<Arc<()>>) -> Option<Arc<()>> {
         drop(own);
-        let token = (!self.is_empty() && self.resender.strong_count() == 0).then(Arc::default)?;
+        if self.is_empty() || self.resender.strong_count() != 0 {
+            return None;
+        }
+        let token = Arc::default();
         self.resender = Arc::downgrade(&token);
         Some(token)
     }
