@@ -1,9 +1,9 @@
-//! A key as a store keeps it.
+//! The stored form of a key, whose length is bounded.
 
 use crate::key::KeyRef;
 use sha2::{Digest, Sha256};
 
-/// A key of at most 64 bytes, or the SHA-256 of a longer one. For stores.
+/// A key of at most 64 bytes, or the SHA-256 of a longer one. Store implementations use it to name a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StoredKey {
     kind: u8,
@@ -12,10 +12,10 @@ pub struct StoredKey {
 }
 
 impl StoredKey {
-    /// Longest key that is kept as it is.
+    /// The length in bytes of the longest key that is stored without hashing.
     pub const MAX_WHOLE: usize = 64;
 
-    /// Copies a key, or computes its digest.
+    /// Copies a key, or computes its SHA-256 if the key is longer than [`MAX_WHOLE`](StoredKey::MAX_WHOLE).
     #[must_use]
     pub fn new(key: KeyRef<'_>) -> StoredKey {
         let kind = u8::from(key.is_parts());
@@ -25,13 +25,13 @@ impl StoredKey {
         StoredKey::copy(kind + 2, &Sha256::digest(key.bytes()))
     }
 
-    /// Returns 0 for a plain key and 1 for a list of parts, and 2 more for a digest.
+    /// Returns 0 for a plain key, 1 for a composite key, 2 for a plain key's digest, and 3 for a composite key's digest.
     #[must_use]
     pub fn kind(&self) -> u8 {
         self.kind
     }
 
-    /// Returns how many bytes there are.
+    /// Returns the length of [`bytes`](StoredKey::bytes).
     #[must_use]
     pub fn length(&self) -> u8 {
         self.length

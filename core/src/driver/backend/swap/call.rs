@@ -1,4 +1,6 @@
-//! One call, as its request, the queue and a round share it.
+//! The shared state of one call to a swap store.
+//!
+//! The call's request shares this state with the queue, and with the *round* that loads and swaps for a batch of calls.
 
 use super::SwapBackend;
 use crate::driver::backend::Times;
@@ -23,13 +25,13 @@ pub(super) struct SwapCall {
 pub(super) struct Progress {
     pub(super) result: Option<Result<Reply, Failure>>,
     pub(super) waker: Option<Waker>,
-    /// Whether it is in the queue, and not in a round.
+    /// Whether the call is in the queue. A call that is in a round or has its result is not.
     pub(super) is_queued: bool,
-    /// Whether its caller has stopped waiting.
+    /// Whether the caller has stopped waiting.
     pub(super) has_left: bool,
-    /// Whether its request is gone, so that nobody would start its next round.
+    /// Whether the call's request has been dropped, and therefore cannot start a round.
     pub(super) is_dropped: bool,
-    /// Whether its key has lost a swap to another process since it began.
+    /// Whether a swap of the key has failed since the call began, because another process had changed the value.
     pub(super) has_lost_swap: bool,
 }
 
@@ -38,7 +40,8 @@ impl SwapCall {
         Arc::new(SwapCall { query, backend, times, progress: Lock::default() })
     }
 
-    /// Returns whether it must not be sent any more. A refund, a charge or a reset outlives its caller.
+    /// Returns whether the call must no longer be sent. A check or a read is obsolete once its caller has stopped waiting,
+    /// but other calls, such as a refund, a charge or a reset, are still sent.
     pub(super) fn is_obsolete(&self, now_ms: u64) -> bool {
         let progress = self.progress.lock();
         now_ms >= self.times.send_until_ms || progress.is_dropped || (progress.has_left && self.is_only_for_caller())
@@ -48,13 +51,13 @@ impl SwapCall {
         matches!(self.query.operation(), Operation::Decide { .. } | Operation::Remaining(()))
     }
 
-    /// Returns the failure of a call that ends without a reply, if other processes are the reason.
+    /// Returns [`Failure::Contended`] if other processes have delayed the call by changing its key.
     pub(super) fn contention(&self) -> Option<Failure> {
         let has_lost_swap = self.progress.lock().has_lost_swap;
-        has_lost_swap.then(|| Failure::Contended("other processes kept changing the key".into()))
+        if has_lost_swap { Some(Failure::Contended("other processes kept changing the key".into())) } else { None }
     }
 
-    /// Ends a call that has changed nothing.
+    /// Fails a call that has written nothing to the store.
     pub(super) fn end_unsent(&self, woken: &mut Woken) {
         self.end(Err(self.contention().unwrap_or_else(Failure::not_sent)), woken);
     }
@@ -85,7 +88,7 @@ impl BatchedCall for Arc<SwapCall> {
     }
 }
 
-/// Wakers that are called later, when no lock is held.
+/// Wakers that are collected under the queue's lock, and called after the lock is released.
 #[derive(Default)]
 pub(super) struct Woken(Vec<Waker>);
 

@@ -1,4 +1,4 @@
-//! What rounds find out about clocks and the user's functions, for a warning.
+//! The swap store's detection of wrong clocks and lost writes, which the operator is warned about.
 
 use crate::records::WrongClock;
 use crate::sync::Lock;
@@ -9,23 +9,24 @@ const KEY_AHEAD: &str = "has a key whose time is over a minute ahead, so it can 
                          synchronize the clocks of all processes, then reset the key";
 const LOST_WRITES: &str = "loses its writes, so the limit does not hold: load still returns the value that swap has \
                            replaced; check autocommit and the expiry, and call ready() at startup";
-/// One lost write can be an eviction, or a test that empties the table.
+/// This many consecutive lost writes cause a warning. A single one can be an eviction, or a test that empties the table.
 const MAX_LOST_WRITES: u32 = 8;
 
-/// The findings of one limit and its views.
+/// The evidence and the pending warning of one limit. The limit's views share them.
 #[derive(Default)]
 pub(super) struct Findings(Lock<State>);
 
 #[derive(Default)]
 struct State {
     warning: Option<&'static str>,
-    /// The key of the last successful swap and the value that it has replaced, until that key is loaded again.
+    /// The key of the last successful swap and the value that the swap replaced. The next load of that key clears this.
     replaced: Option<(Arc<str>, Option<String>)>,
-    /// How many such loads in a row have returned the replaced value.
+    /// How many times in a row the load after a successful swap has returned the replaced value.
     lost_writes: u32,
 }
 
 impl Findings {
+    /// Sets a warning if the record's time is more than a minute ahead of `now_ms`.
     pub(super) fn check_time(&self, record: &[u8], now_ms: u64) {
         if WrongClock::find(record, now_ms, now_ms).is_some() {
             self.0.lock().warning = Some(KEY_AHEAD);
@@ -36,6 +37,7 @@ impl Findings {
         self.0.lock().replaced = Some((Arc::clone(key), old));
     }
 
+    /// Records a load. If the load has returned the value that the last swap replaced, that swap's write was lost.
     pub(super) fn loaded(&self, key: &str, value: Option<&str>) {
         let mut state = self.0.lock();
         let Some((_, old)) = state.replaced.take_if(|(swapped, _)| **swapped == *key) else { return };

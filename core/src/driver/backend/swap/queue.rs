@@ -1,7 +1,11 @@
-//! The calls that wait for a round, and whose turn it is.
+//! The swap store's queue of calls, and the scheduling of their rounds.
 //!
-//! A key has one round at a time, and a round needs one of the store's slots. A slot that becomes free goes to the key
-//! that has waited longest. A key keeps its slot only to repeat a lost swap.
+//! A *round* is one load and at most one swap for all queued calls of a key. Each round occupies one of the store's
+//! `max_concurrency` *slots*, and a slot that becomes free goes to the key that has waited longest. A key keeps its slot
+//! only to retry a *lost* swap: one that wrote nothing, because the value had changed since the load.
+//!
+//! A key normally has one round at a time. A round that takes more than half a deadline counts as *stalled*, and the key's
+//! next round may then overlap it.
 
 use super::call::{SwapCall, Woken};
 use super::race::RACES;
@@ -17,37 +21,42 @@ use alloc::vec::Vec;
 use core::task::Waker;
 use core::{fmt, mem};
 
-/// After so many lost swaps without a change of the value, no other process is the reason.
+/// A round's calls fail after this many consecutive lost swaps from the same loaded value. Another writer would have
+/// changed the value, so the fault is most likely in the user's functions.
 const MAX_UNEXPLAINED_LOSSES: u32 = 8;
 const UNEXPLAINED: &str = "swap keeps failing although load shows no change: use autocommit, and no read replica";
 
-/// What the limits of one swap store share in a process.
+/// The queue of calls that all limits of one swap store share within a process. It also remembers which tests of `ready`
+/// the user's functions have passed.
 pub struct SwapQueue {
     state: Lock<State>,
     clock: Clock,
     pub(super) process: u32,
-    /// 1 once the functions have passed the sequential steps of `ready`.
+    /// 1 once the user's functions have passed the sequential test in `verify.rs`.
     is_verified: AtomicU64,
-    /// The number of races without two winners, over all calls of `ready`. With a slow database, one call runs only some.
+    /// How many pairs of concurrent swaps `race.rs` has run without both succeeding. The count spans all calls of `ready`,
+    /// because with a slow database one call has time for only some pairs.
     races: AtomicU64,
 }
 
 struct State {
-    lines: BTreeMap<Arc<str>, KeyQueue>,
+    key_queues: BTreeMap<Arc<str>, KeyQueue>,
     /// The keys that wait for a slot, FIFO.
-    turns: VecDeque<Arc<str>>,
+    waiting_keys: VecDeque<Arc<str>>,
     slots: Vec<Slot>,
     max_concurrency: usize,
+    /// The number of the newest slot. Numbers are never reused.
     last_slot: u64,
 }
 
-/// The right of a key to run a round.
+/// A key's permission to run a round. At most `max_concurrency` slots exist at a time.
 struct Slot {
     number: u64,
     key: Arc<str>,
-    /// A round may never end, as when a worker's request has. Its slot is then reused from this time on.
+    /// The time from which another key may take over the slot. A round may never finish, as when an edge worker cancels
+    /// the round's I/O at the end of an HTTP request.
     expires_ms: u64,
-    /// The calls of its round, once that runs.
+    /// The calls of the slot's round. Empty until the round starts.
     calls: Vec<Arc<SwapCall>>,
     /// Whether another round of this process has written the key since this round began. If this round then loses its
     /// swap, that is not contention.
@@ -58,20 +67,23 @@ struct Slot {
 #[derive(Default)]
 struct KeyQueue {
     calls: VecDeque<Arc<SwapCall>>,
-    turn: RoundState,
-    /// The value that the last lost swap expected, and how many in a row have expected it.
+    round: RoundState,
+    /// The old value that the last lost swap expected, and how many consecutive lost swaps have expected that value.
     losses: Option<(Option<String>, u32)>,
 }
 
+/// The state of a key's current or next round.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum RoundState {
+    /// The key has no round, except for stalled ones, and is not waiting for a slot.
     #[default]
     None,
-    /// The key is in `turns`.
+    /// The key waits for a slot in `State::waiting_keys`.
     Waiting,
-    /// The next call that is polled starts a round.
+    /// The key has a slot. One of its queued calls starts the round when that call is polled.
     Granted { slot: u64 },
-    /// From `stalls_ms` on, the round no longer holds up queued calls. Rounds that overlap are safe: one loses its swap.
+    /// The round is in flight. From `stalls_ms` on it counts as stalled, and no longer holds up queued calls. Overlapping
+    /// rounds are safe, because only one swap from the same old value can succeed.
     Running { slot: u64, stalls_ms: u64 },
 }
 
@@ -81,7 +93,7 @@ impl RoundState {
     }
 }
 
-/// What a call has to do.
+/// The next step for a call's request.
 pub(super) enum SwapStep {
     Done(Result<Reply, Failure>),
     /// Run a round for these calls, and pass the slot to [`SwapQueue::end_round`].
@@ -89,17 +101,17 @@ pub(super) enum SwapStep {
         slot: u64,
         calls: Vec<Arc<SwapCall>>,
     },
-    /// Ask again when it is woken, or after so many milliseconds.
+    /// Call [`SwapQueue::next`] again after a wake-up, or after this many milliseconds.
     Wait(u64),
 }
 
-/// How a round has ended.
+/// The outcome of a round.
 pub(super) enum RoundEnd {
     /// Each call has its result.
     Applied { results: Vec<Result<Reply, Failure>>, has_swapped: bool },
     /// Nothing was written, because the value was no longer `old`.
     Lost { old: Option<String> },
-    /// A function has failed. A swap may still have been applied, so it is never repeated.
+    /// `load` or `swap` has failed, or has not returned. The swap may still have been applied, so the calls are not retried.
     Failed(String),
 }
 
@@ -107,22 +119,29 @@ impl SwapQueue {
     /// The default of `max_concurrency`.
     pub const DEFAULT_MAX_CONCURRENCY: u16 = 8;
 
-    /// Creates the queue of a store that runs up to `max_concurrency` rounds at once. `clock` is that of deadlines.
+    /// Creates the queue of a store that runs up to `max_concurrency` rounds (a load and its swap) at once.
     ///
-    /// `process` is the ID of this process. The child of a fork needs a queue of its own.
+    /// `clock` must be the clock that measures the calls' deadlines. `process` is the ID of this process: the child of a
+    /// fork needs a queue of its own.
     #[must_use]
     pub fn new(max_concurrency: u16, clock: Clock, process: u32) -> Arc<SwapQueue> {
-        let (lines, turns, slots) = Default::default();
-        let state = State { lines, turns, slots, max_concurrency: max_concurrency.max(1).into(), last_slot: 0 };
-        let (is_verified, races) = Default::default();
+        let state = State {
+            key_queues: BTreeMap::new(),
+            waiting_keys: VecDeque::new(),
+            slots: Vec::new(),
+            max_concurrency: max_concurrency.max(1).into(),
+            last_slot: 0,
+        };
+        let is_verified = AtomicU64::default();
+        let races = AtomicU64::default();
         Arc::new(SwapQueue { state: Lock::new(state), clock, process, is_verified, races })
     }
 
-    /// Returns whether it holds no call, key or slot.
+    /// Returns whether the queue holds no call, key or slot.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         let state = self.state.lock();
-        state.lines.is_empty() && state.turns.is_empty() && state.slots.is_empty()
+        state.key_queues.is_empty() && state.waiting_keys.is_empty() && state.slots.is_empty()
     }
 
     pub(super) fn is_verified(&self) -> bool {
@@ -133,7 +152,8 @@ impl SwapQueue {
         self.is_verified.store(1, Ordering::Relaxed);
     }
 
-    /// With a `max_concurrency` of 1 the functions may share one connection, so their calls must not overlap.
+    /// Returns whether `ready` has yet to test concurrent swaps. With a `max_concurrency` of 1 the test is skipped, because
+    /// the user's functions may then share one connection.
     pub(super) fn needs_race(&self) -> bool {
         self.races.load(Ordering::Relaxed) < RACES.into() && self.state.lock().max_concurrency > 1
     }
@@ -149,66 +169,69 @@ impl SwapQueue {
     pub(super) fn add(&self, key: &Arc<str>, call: &Arc<SwapCall>) {
         self.update(key, |state, _, _| {
             call.progress.lock().is_queued = true;
-            state.lines.entry(Arc::clone(key)).or_default().calls.push_back(Arc::clone(call));
+            state.key_queues.entry(Arc::clone(key)).or_default().calls.push_back(Arc::clone(call));
         });
     }
 
-    /// Returns what a call has to do next.
+    /// Returns the next step for a call, and registers `waker` if the call has to wait.
     pub(super) fn next(&self, key: &Arc<str>, call: &SwapCall, waker: &Waker) -> SwapStep {
         self.update(key, |state, now_ms, woken| {
-            // It is being polled, so it needs no wake-up.
+            // The call is being polled, so `settle` need not wake it.
             call.progress.lock().waker = None;
             state.settle(key, now_ms, woken);
-            let next = state.next(key, call, now_ms);
-            if let SwapStep::Wait(_) = next {
+            let step = state.next(key, call, now_ms);
+            if let SwapStep::Wait(_) = step {
                 call.progress.lock().waker = Some(waker.clone());
             }
-            next
+            step
         })
     }
 
-    /// Records that a caller has stopped waiting. Its call is dropped, unless it is a write or is in a round.
+    /// Records that a caller has stopped waiting. A queued check or read is removed. Other calls, such as refunds, stay
+    /// queued until their `send_until_ms`.
     pub(super) fn leave(&self, key: &Arc<str>, call: &Arc<SwapCall>) {
         call.progress.lock().has_left = true;
         if call.is_obsolete(self.clock.now_ms()) {
             self.remove(key, call);
         } else {
-            // It may have been woken to start a round.
+            // This call may have been woken to start a round. The empty update wakes a waiting caller instead, if any.
             self.update(key, |_, _, _| {});
         }
     }
 
-    /// Ends a call, unless it is in a round.
+    /// Removes a call from the queue, and fails it. A call that is in a round is not affected.
     pub(super) fn remove(&self, key: &Arc<str>, call: &Arc<SwapCall>) {
         self.update(key, |state, _, woken| {
-            if let Some(line) = state.lines.get_mut(key)
-                && let Some(index) = line.calls.iter().position(|queued| Arc::ptr_eq(queued, call))
+            if let Some(key_queue) = state.key_queues.get_mut(key)
+                && let Some(index) = key_queue.calls.iter().position(|queued| Arc::ptr_eq(queued, call))
             {
-                line.calls.remove(index);
+                key_queue.calls.remove(index);
                 call.end_unsent(woken);
             }
         });
     }
 
-    /// Answers the calls of a round, or queues them again after a lost swap.
+    /// Completes the calls of a round and frees its slot, or queues the calls again after a lost swap.
     pub(super) fn end_round(&self, key: &Arc<str>, slot: u64, calls: Vec<Arc<SwapCall>>, end: RoundEnd) {
         self.update(key, |state, _, woken| {
-            let line = state.lines.entry(Arc::clone(key)).or_default();
+            let key_queue = state.key_queues.entry(Arc::clone(key)).or_default();
             let results = match end {
                 RoundEnd::Applied { results, has_swapped } => {
-                    for held in state.slots.iter_mut().filter(|held| has_swapped && held.key == *key) {
-                        held.is_overtaken = true;
+                    if has_swapped {
+                        for held in state.slots.iter_mut().filter(|held| held.key == *key) {
+                            held.is_overtaken = true;
+                        }
                     }
                     results
                 }
                 RoundEnd::Failed(cause) => alloc::vec![Err(Failure::Error(cause)); calls.len()],
                 RoundEnd::Lost { old } => {
-                    if line.count_loss(old) < MAX_UNEXPLAINED_LOSSES {
-                        line.requeue(calls);
-                        line.report_contention(key, slot, &state.slots);
-                        // The key keeps its slot, so the calls are repeated at once.
-                        if line.turn.has_slot(slot) {
-                            line.turn = RoundState::Granted { slot };
+                    if key_queue.count_loss(old) < MAX_UNEXPLAINED_LOSSES {
+                        key_queue.requeue(calls);
+                        key_queue.report_contention(key, slot, &state.slots);
+                        // The key keeps its slot for an immediate retry, unless the round has stalled.
+                        if key_queue.round.has_slot(slot) {
+                            key_queue.round = RoundState::Granted { slot };
                         } else {
                             state.slots.retain(|held| held.number != slot);
                         }
@@ -220,17 +243,18 @@ impl SwapQueue {
             for (call, result) in calls.iter().zip(results) {
                 call.end(result, woken);
             }
-            line.losses = None;
-            if line.turn.has_slot(slot) {
-                line.turn = RoundState::None;
+            key_queue.losses = None;
+            if key_queue.round.has_slot(slot) {
+                key_queue.round = RoundState::None;
             }
             state.slots.retain(|held| held.number != slot);
         });
     }
 
-    /// Changes the state of a key, and hands out the slots that are free then.
+    /// Runs `change` under the lock, and then assigns the free slots. Calls are woken after the lock is released.
     fn update<T>(&self, key: &Arc<str>, change: impl FnOnce(&mut State, u64, &mut Woken) -> T) -> T {
-        let (now_ms, mut woken) = (self.clock.now_ms(), Woken::default());
+        let now_ms = self.clock.now_ms();
+        let mut woken = Woken::default();
         let mut state = self.state.lock();
         let result = change(&mut state, now_ms, &mut woken);
         state.settle(key, now_ms, &mut woken);
@@ -246,17 +270,22 @@ impl State {
         if let Some(result) = progress.result.take() {
             return SwapStep::Done(result);
         }
-        let (is_queued, has_left) = (progress.is_queued, progress.has_left);
+        let is_queued = progress.is_queued;
+        let has_left = progress.has_left;
         drop(progress);
-        // Every wait ends by then, because the call that is woken for the key's next round may never be polled.
+        // No wait is longer than half a deadline, because the call that is woken to run the next round may never be polled.
         let half_deadline_ms = call.times.deadline_ms.div_ceil(2);
-        let Some(line) = self.lines.get_mut(key).filter(|_| is_queued) else { return SwapStep::Wait(half_deadline_ms) };
-        match line.turn {
-            // A worker's I/O ends with its request, so a call that still waits is preferred.
-            RoundState::Granted { slot } if !has_left || line.first_waiting().is_none() => {
+        if !is_queued {
+            return SwapStep::Wait(half_deadline_ms);
+        }
+        let Some(key_queue) = self.key_queues.get_mut(key) else { return SwapStep::Wait(half_deadline_ms) };
+        match key_queue.round {
+            // If possible, a call whose caller still waits runs the round, because an edge worker cancels I/O at the end of
+            // the HTTP request that started it.
+            RoundState::Granted { slot } if !has_left || key_queue.first_waiting().is_none() => {
                 let stalls_ms = now_ms + half_deadline_ms;
-                line.turn = RoundState::Running { slot, stalls_ms };
-                let calls = Vec::from(mem::take(&mut line.calls));
+                key_queue.round = RoundState::Running { slot, stalls_ms };
+                let calls = Vec::from(mem::take(&mut key_queue.calls));
                 if let Some(held) = self.slots.iter_mut().find(|held| held.number == slot) {
                     held.expires_ms = stalls_ms + LATE_MS;
                     held.calls.clone_from(&calls);
@@ -272,15 +301,15 @@ impl State {
         }
     }
 
-    /// Brings a key's turn up to date, and then those of the keys that get a slot.
+    /// Updates the round state of `key`, and then assigns free slots to the keys that have waited longest.
     fn settle(&mut self, key: &Arc<str>, now_ms: u64, woken: &mut Woken) {
-        self.settle_line(key, now_ms, woken);
-        while !self.turns.is_empty() && self.has_free_slot(now_ms, woken) {
-            if let Some(key) = self.turns.pop_front()
-                && let Some(line) = self.lines.get_mut(&key)
+        self.settle_key(key, now_ms, woken);
+        while !self.waiting_keys.is_empty() && self.has_free_slot(now_ms, woken) {
+            if let Some(key) = self.waiting_keys.pop_front()
+                && let Some(key_queue) = self.key_queues.get_mut(&key)
             {
                 self.last_slot += 1;
-                line.turn = RoundState::Granted { slot: self.last_slot };
+                key_queue.round = RoundState::Granted { slot: self.last_slot };
                 let expires_ms = now_ms + LATE_MS;
                 self.slots.push(Slot {
                     number: self.last_slot,
@@ -289,55 +318,61 @@ impl State {
                     calls: Vec::new(),
                     is_overtaken: false,
                 });
-                self.settle_line(&key, now_ms, woken);
+                self.settle_key(&key, now_ms, woken);
             }
         }
     }
 
-    fn settle_line(&mut self, key: &Arc<str>, now_ms: u64, woken: &mut Woken) {
-        let Some(line) = self.lines.get_mut(key) else { return };
-        match line.turn {
+    /// Updates the round state of one key. A stalled round stops holding up the key, a key with a slot wakes a call to run
+    /// the round, and a key without a slot starts to wait for one. A key without queued calls is removed, unless its round
+    /// is in flight and has not stalled.
+    fn settle_key(&mut self, key: &Arc<str>, now_ms: u64, woken: &mut Woken) {
+        let Some(key_queue) = self.key_queues.get_mut(key) else { return };
+        match key_queue.round {
             RoundState::Running { stalls_ms, .. } if now_ms < stalls_ms => return,
-            RoundState::Running { .. } => line.turn = RoundState::None,
+            RoundState::Running { .. } => key_queue.round = RoundState::None,
             RoundState::Granted { slot } => {
-                line.drop_obsolete_calls(now_ms, woken);
-                match line.first_waiting().or(line.calls.front()) {
+                key_queue.drop_obsolete_calls(now_ms, woken);
+                match key_queue.first_waiting().or(key_queue.calls.front()) {
                     Some(call) => call.wake(woken),
                     None => self.slots.retain(|held| held.number != slot),
                 }
             }
             RoundState::None | RoundState::Waiting => {}
         }
-        if line.calls.is_empty() {
-            // Calls expire in order, so the key is near the front.
-            if line.turn == RoundState::Waiting
-                && let Some(index) = self.turns.iter().position(|waiting| waiting == key)
+        if key_queue.calls.is_empty() {
+            // The search is short: calls expire in FIFO order, so the key is near the front.
+            if key_queue.round == RoundState::Waiting
+                && let Some(index) = self.waiting_keys.iter().position(|waiting| waiting == key)
             {
-                self.turns.remove(index);
+                self.waiting_keys.remove(index);
             }
-            self.lines.remove(key);
-        } else if line.turn == RoundState::None {
-            line.turn = RoundState::Waiting;
-            self.turns.push_back(Arc::clone(key));
+            self.key_queues.remove(key);
+        } else if key_queue.round == RoundState::None {
+            key_queue.round = RoundState::Waiting;
+            self.waiting_keys.push_back(Arc::clone(key));
         }
     }
 
-    /// Takes back a slot that has expired, if none is free.
+    /// Returns whether a slot is free. If all are taken, this reclaims one that has expired.
     fn has_free_slot(&mut self, now_ms: u64, woken: &mut Woken) -> bool {
         if self.slots.len() < self.max_concurrency {
             return true;
         }
         let Some(index) = self.slots.iter().position(|slot| slot.expires_ms <= now_ms) else { return false };
         let Slot { number, key, .. } = self.slots.swap_remove(index);
-        if let Some(line) = self.lines.get_mut(&key).filter(|line| line.turn.has_slot(number)) {
-            line.turn = RoundState::None;
-            self.settle_line(&key, now_ms, woken);
+        if let Some(key_queue) = self.key_queues.get_mut(&key)
+            && key_queue.round.has_slot(number)
+        {
+            key_queue.round = RoundState::None;
+            self.settle_key(&key, now_ms, woken);
         }
         true
     }
 }
 
 impl KeyQueue {
+    /// Returns the first queued call whose caller is still waiting.
     fn first_waiting(&self) -> Option<&Arc<SwapCall>> {
         self.calls.iter().find(|call| !call.progress.lock().has_left)
     }
@@ -352,7 +387,7 @@ impl KeyQueue {
         });
     }
 
-    /// Returns how many swaps in a row have expected the value `old`, and were lost.
+    /// Records a lost swap that expected the value `old`. Returns how many consecutive lost swaps have expected that value.
     fn count_loss(&mut self, old: Option<String>) -> u32 {
         let count = match self.losses.take() {
             Some((last, count)) if last == old => count + 1,
@@ -362,9 +397,11 @@ impl KeyQueue {
         count
     }
 
-    /// Tells all calls of the key, also those of overlapping rounds, that the round in `slot` has lost its swap.
+    /// Marks all calls of the key as contended, including those in overlapping rounds, after the round in `slot` has lost
+    /// its swap. A contended check is denied if it times out.
     ///
-    /// A slow database makes rounds overlap. Losing to one of them is no contention, and must not deny a call.
+    /// A loss to another round of this process marks nothing. Such rounds overlap only because the database is slow, which
+    /// must not deny a call.
     fn report_contention(&self, key: &Arc<str>, slot: u64, slots: &[Slot]) {
         if slots.iter().any(|held| held.number == slot && held.is_overtaken) {
             return;

@@ -1,4 +1,7 @@
-//! The part of `ready` that finds a `swap` which is not atomic. One that reads and then writes passes every sequential test.
+//! The test with which `ready` detects that the user's `swap` is not atomic.
+//!
+//! A `swap` that reads and then writes passes every sequential test. This test therefore runs *races*: two concurrent
+//! swaps from the same old value, of which at most one may succeed.
 
 use super::format::EXPIRY_MARGIN_MS;
 use super::verify::random_key;
@@ -10,24 +13,29 @@ use alloc::sync::Arc;
 use core::future::poll_fn;
 use core::task::Poll;
 
-/// Two swaps that start together do not always overlap. The first race creates the key, and the others replace its value.
+/// The number of races. One is not enough, because two swaps that start together do not always overlap. The first race
+/// creates the key, and the others replace its value.
 pub(super) const RACES: u8 = 8;
 const NOT_ATOMIC: &str = "swap must be atomic, but two concurrent swaps from the same old value both returned true: \
                           compare and write in one statement, such as UPDATE ... WHERE k = ? AND v = ?, \
                           and create a key with a plain INSERT";
 
-/// Races pairs of swaps on a random key. Only two winners prove a mistake: a database may well answer a conflict with an
-/// error. The result is an ordinary error only if a single `load` still fails after the last race.
+/// Runs the races on a random key, and returns [`Failure::Stuck`] if both swaps of a race succeed.
+///
+/// A swap that returns an error proves nothing, because a database may report a conflict that way. The result is
+/// [`Failure::Error`] only if the `load` after the last race, which runs alone, fails too.
 pub(super) async fn race(queue: Arc<SwapQueue>, functions: Arc<dyn SwapFunctions>) -> Result<(), Failure> {
     let now_ms = functions.wall_clock_ms();
-    let (key, expires_at_ms) = (random_key(queue.process, now_ms), now_ms + EXPIRY_MARGIN_MS);
-    // This makes a pool open its second connection, which would otherwise give one swap a head start.
+    let key = random_key(queue.process, now_ms);
+    let expires_at_ms = now_ms + EXPIRY_MARGIN_MS;
+    // Two concurrent loads make a pool open its second connection now. Otherwise one swap would wait for that connection,
+    // and the other would have a head start.
     let _ = join(functions.load(&key), functions.load(&key)).await;
 
     let mut old = None;
     let mut result = Ok(());
     for number in 0..RACES {
-        // No value repeats, so a write that arrives after its error cannot bring the old one back.
+        // Every value is unique, so a swap that is applied after it has returned an error cannot restore an old value.
         let (first, second) = (hex(&[number, 1]), hex(&[number, 2]));
         let swap = |new| functions.swap(&key, old.as_deref(), new, expires_at_ms);
         let loaded = match join(swap(&first), swap(&second)).await {
@@ -51,7 +59,7 @@ pub(super) async fn race(queue: Arc<SwapQueue>, functions: Arc<dyn SwapFunctions
     result
 }
 
-/// Runs two tasks concurrently. A function may start only when its task is polled.
+/// Runs two tasks concurrently. Both are polled from the start, because a user's function may not run before the first poll.
 async fn join<T>(mut first: Task<T>, mut second: Task<T>) -> (T, T) {
     let mut early = None;
     let of_first = poll_fn(|context| {

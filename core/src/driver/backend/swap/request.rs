@@ -1,4 +1,7 @@
-//! A call's side of the queue: it waits for its result, and runs the round if it is its key's turn.
+//! The request that the driver polls for one call to a swap store.
+//!
+//! No worker drains the queue. Each request waits for its result, and the queue may choose it to run the key's next
+//! *round*: one load and at most one swap for all queued calls of the key.
 
 use super::call::SwapCall;
 use super::queue::SwapStep;
@@ -13,15 +16,15 @@ use core::task::Waker;
 
 pub(super) struct SwapRequest {
     key: Arc<str>,
-    member: Arc<SwapCall>,
+    call: Arc<SwapCall>,
     /// The round that this call runs, for itself and for others.
     round: Option<Task<()>>,
 }
 
 impl SwapRequest {
-    pub(super) fn new(key: Arc<str>, member: Arc<SwapCall>) -> SwapRequest {
-        member.backend.queue.add(&key, &member);
-        SwapRequest { key, member, round: None }
+    pub(super) fn new(key: Arc<str>, call: Arc<SwapCall>) -> SwapRequest {
+        call.backend.queue.add(&key, &call);
+        SwapRequest { key, call, round: None }
     }
 }
 
@@ -34,8 +37,8 @@ impl QueuedRequest for SwapRequest {
                 }
                 self.round = None;
             }
-            let backend = &self.member.backend;
-            match backend.queue.next(&self.key, &self.member, waker) {
+            let backend = &self.call.backend;
+            match backend.queue.next(&self.key, &self.call, waker) {
                 SwapStep::Done(result) => return Step::Done(result),
                 SwapStep::Wait(wait_ms) => return Step::Sleep(Some(wait_ms)),
                 SwapStep::Run { slot, calls } => {
@@ -46,22 +49,22 @@ impl QueuedRequest for SwapRequest {
     }
 
     fn contention(&self) -> Option<Failure> {
-        self.member.contention()
+        self.call.contention()
     }
 
     fn leave(&mut self) {
-        self.member.backend.queue.leave(&self.key, &self.member);
+        self.call.backend.queue.leave(&self.key, &self.call);
     }
 }
 
 impl Drop for SwapRequest {
     fn drop(&mut self) {
-        let mut progress = self.member.progress.lock();
+        let mut progress = self.call.progress.lock();
         progress.is_dropped = true;
         let is_queued = progress.is_queued;
         drop(progress);
         if is_queued {
-            self.member.backend.queue.remove(&self.key, &self.member);
+            self.call.backend.queue.remove(&self.key, &self.call);
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The test that `ready` runs on the user's functions. A mistake in them would otherwise turn the limit off silently.
+//! The sequential test that `ready` runs on the user's `load` and `swap`. Without the test, a bug in those functions
+//! could silently disable the limit.
 
 use super::format::{EMPTY, EXPIRY_MARGIN_MS, MAX_KEY_LENGTH};
 use super::{SwapFunctions, SwapQueue};
@@ -9,18 +10,22 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use core::sync::atomic::{AtomicUsize, Ordering};
 
-/// As long as the value of a sliding window with 2,000 grants.
+/// The size of the long test value before hexadecimal encoding: about that of a sliding window with 2,000 allowed calls.
 const LONG_VALUE_BYTES: usize = 8_192;
-/// Memcached reads an expiry above 30 days as a Unix time, so a duration that is passed there expires at once.
+/// The lifetime of the long test value. Memcached reads an expiry above 30 days as a Unix time, so if the user's `swap`
+/// passes Memcached a duration, the value expires at once and the test fails.
 const LATE_EXPIRY_MS: u64 = 40 * 86_400_000;
 
-/// Runs seven steps on a random key. A wrong result is [`Failure::Stuck`], because another try would not change it.
+/// Runs seven steps on a random key. A wrong result is [`Failure::Stuck`], because a retry would not change it.
 pub(super) async fn verify(queue: Arc<SwapQueue>, functions: Arc<dyn SwapFunctions>) -> Result<(), Failure> {
     let on_own_thread = || functions.on_own_thread().unwrap_or_else(|| Arc::clone(&functions));
-    let (writer, other) = (on_own_thread(), on_own_thread());
+    let writer = on_own_thread();
+    let other = on_own_thread();
     let now_ms = functions.wall_clock_ms();
-    let (key, long) = (random_key(queue.process, now_ms), "ab".repeat(LONG_VALUE_BYTES));
-    let (soon_ms, late_ms) = (now_ms + EXPIRY_MARGIN_MS, now_ms + LATE_EXPIRY_MS);
+    let key = random_key(queue.process, now_ms);
+    let long = "ab".repeat(LONG_VALUE_BYTES);
+    let soon_ms = now_ms + EXPIRY_MARGIN_MS;
+    let late_ms = now_ms + LATE_EXPIRY_MS;
 
     let promise = "load must return no value for a missing key";
     expect(other.load(&key).await, None, promise)?;
@@ -52,7 +57,8 @@ fn expect<T: PartialEq>(result: Result<T, String>, expected: T, promise: &str) -
     }
 }
 
-/// Some drivers quote a statement's values in its error, whole or in part, and the long one would bury the cause.
+/// Replaces the long test value in an error message with a placeholder. Some database drivers quote a statement's values,
+/// whole or in part, and the long value would bury the cause.
 fn without_long_value(mut cause: &str) -> String {
     let mut text = String::new();
     while let Some((before, after)) = cause.split_once("abababababababab") {
@@ -63,9 +69,10 @@ fn without_long_value(mut cause: &str) -> String {
     text + cause
 }
 
-/// Returns a key of the greatest length. No limit has it, because it lacks the third colon.
+/// Returns a test key of the maximum length. It has two colons, so it cannot collide with a limit's keys, which have three.
 ///
-/// Tests that run at once must not share a key, and the children of a fork inherit the seed and the counter.
+/// Concurrent tests must not share a key. The process ID is hashed too, because the children of a fork inherit the seed
+/// and the counter.
 pub(super) fn random_key(process: u32, now_ms: u64) -> String {
     static COUNTER: AtomicUsize = AtomicUsize::new(0);
     let count = COUNTER.fetch_add(1, Ordering::Relaxed) as u64;
