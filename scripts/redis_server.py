@@ -1,7 +1,9 @@
 """Starts a throwaway Redis on a loopback port, for tests and benchmarks."""
 
+import os
 import signal
 import socket
+import struct
 import subprocess
 import tempfile
 import time
@@ -15,6 +17,25 @@ START_LIMIT_S = 120
 def free_port() -> int:
     with socket.create_server(("127.0.0.1", 0)) as free:
         return int(free.getsockname()[1])
+
+
+def set_clock(file: Path, now_s: int) -> None:
+    """Sets the time of the servers that were started with `stopped_clock(file)`."""
+    written = file.with_suffix(".next")
+    written.write_bytes(struct.pack("q", now_s))
+    written.replace(file)
+
+
+def stopped_clock(file: Path) -> dict[str, str]:
+    """Returns the environment of a server whose wall clock stands still between calls of `set_clock`. Needs Linux and cc.
+
+    libfaketime cannot do that: it and Debian's jemalloc call each other at startup.
+    """
+    library = file.with_suffix(".so")
+    if not library.exists():
+        source = Path(__file__).with_name("stopped_clock.c")
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source], check=True)
+    return {**os.environ, "LD_PRELOAD": str(library), "CLOCK_FILE": str(file)}
 
 
 class Server:

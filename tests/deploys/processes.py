@@ -36,6 +36,7 @@ class Clock:
 
     def __init__(self, path, now_s):
         self.path = path
+        self.redis_path = path.with_name("redis-clock")
         self.set(now_s)
 
     def set(self, now_s):
@@ -44,12 +45,12 @@ class Clock:
         new.write_text(f"{datetime.fromtimestamp(now_s, timezone.utc):%Y-%m-%d %H:%M:%S}\n")
         new.chmod(0o644)
         new.replace(self.path)
+        redis_server.set_clock(self.redis_path, int(now_s))
 
     def environment(self):
-        # libc's malloc comes first, because Debian's jemalloc and libfaketime call each other at startup.
         return {
             **os.environ,
-            "LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0] + " libc.so.6",
+            "LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0],
             "FAKETIME_TIMESTAMP_FILE": str(self.path),
             "FAKETIME_NO_CACHE": "1",
             "FAKETIME_DONT_FAKE_MONOTONIC": "1",
@@ -104,9 +105,8 @@ class Processes(unittest.TestCase):
 
     def redis(self, clock=None, *options):
         """Returns a client of a new server, and its URL."""
-        running = redis_server.running(
-            "--repl-diskless-sync-delay", "0", *options, environment=clock and clock.environment()
-        )
+        environment = clock and redis_server.stopped_clock(clock.redis_path)
+        running = redis_server.running("--repl-diskless-sync-delay", "0", *options, environment=environment)
         server = self.stack.enter_context(running)
         return self.stack.enter_context(redis.Redis("127.0.0.1", server.port)), server.url
 

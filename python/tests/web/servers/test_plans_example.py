@@ -1,11 +1,8 @@
 """The plans example, with four workers on PostgreSQL, or on a Redis server whose clock the test sets."""
 
 import json
-import os
 import shutil
 import sqlite3
-import struct
-import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterator
@@ -17,7 +14,7 @@ from typing import Any
 
 import pytest
 import redis_server
-from serving import HERE, PATIENCE_S, Answer, serve, until
+from serving import PATIENCE_S, Answer, serve, until
 
 import ratelimit
 
@@ -60,16 +57,12 @@ class OnRedis(Deployment):
         super().__init__(stack, directory, self._start_redis(stack))
 
     def _start_redis(self, stack: ExitStack) -> str:
-        library = self.directory / "clock.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, HERE / "stopped_clock.c"], check=True)
-        environment = os.environ | {"LD_PRELOAD": str(library), "CLOCK_FILE": str(self.directory / "clock")}
+        environment = redis_server.stopped_clock(self.directory / "clock")
         self.redis = stack.enter_context(redis_server.running(environment=environment))
         return self.redis.url
 
     def set_time(self, utc: str) -> None:
-        written = self.directory / "next-clock"
-        written.write_bytes(struct.pack("q", int(datetime.fromisoformat(f"{utc}+00:00").timestamp())))
-        written.replace(self.directory / "clock")
+        redis_server.set_clock(self.directory / "clock", int(datetime.fromisoformat(f"{utc}+00:00").timestamp()))
 
 
 @pytest.fixture

@@ -9,12 +9,23 @@ struct wall_time {
   long seconds, microseconds;
 };
 
-int gettimeofday(struct wall_time *now, void *zone) {
-  (void)zone;
+static long read_seconds(void) {
   int64_t seconds;
   int file = open(getenv("CLOCK_FILE"), O_RDONLY);
   if (read(file, &seconds, sizeof seconds) != sizeof seconds) abort();
   close(file);
-  if (now) *now = (struct wall_time){seconds, 0};
+  return seconds;
+}
+
+/* Replication compares this time with that of gettimeofday. */
+long time(long *now) {
+  long seconds = read_seconds();
+  if (now) *now = seconds;
+  return seconds;
+}
+
+int gettimeofday(struct wall_time *now, void *zone) {
+  (void)zone;
+  if (now) *now = (struct wall_time){read_seconds(), 0};
   return 0;
 }
