@@ -195,7 +195,7 @@ REST = {
     "test-deploys": Step(
         unittest("tests/deploys", python="$BIN/python"),
         "build-wheel",
-        "redis-server postgresql faketime",
+        "cc redis-server postgresql faketime",
         linux_only=True,
     ),
     "test-leases": over_c(
@@ -273,7 +273,7 @@ BURST = {
     "test-burst-deploys": Step(
         unittest("tests/deploys", "burst_*.py", "$BIN/python"),
         "build-wheel",
-        "redis-server postgresql faketime",
+        "cc redis-server postgresql faketime",
         linux_only=True,
         runs_alone=True,
     ),
@@ -296,13 +296,7 @@ PLATFORMS = {
 }
 
 LATEST = {
-    # Django never closes its connections to the tests' in-memory database, and Python warns of that since 3.13.
-    "test-latest-python": with_latest(
-        pytest(
-            "--all -W 'ignore:unclosed database:ResourceWarning' "
-            "tests/web tests/pacing tests/stores/test_redis_through.py"
-        )
-    ),
+    "test-latest-python": with_latest(pytest("--all tests/web tests/pacing tests/stores/test_redis_through.py")),
     "test-latest-javascript": with_latest(
         node_test(
             "fast/web fast/pacing stores/web stores/metrics stores/paced-fetch.test.mjs stores/redis-clients.test.mjs "

@@ -49,10 +49,10 @@ def interpreters() -> dict[str, str]:
 
 def install(python: str, folder: Path, *what: str) -> Path:
     """Creates an environment, installs packages into it and returns its interpreter."""
-    subprocess.run([python, "-m", "venv", "--without-pip", folder], check=True)
+    # With the interpreter's own pip, because that of an older Python may not run on it.
+    subprocess.run([python, "-m", "venv", folder], check=True)
     inside = folder / "bin/python"
-    pip = [sys.executable, "-m", "pip", "--quiet", "--python", inside, "install", "--no-cache-dir", "--no-compile"]
-    subprocess.run([*pip, *what], check=True)
+    subprocess.run([inside, "-m", "pip", "--quiet", "install", "--no-cache-dir", "--no-compile", *what], check=True)
     return inside
 
 
