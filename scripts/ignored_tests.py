@@ -12,7 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from steps import REST, TEST
+from steps import BURST, REST, TEST
 
 NOT_FOR_CI = ("helper: ", "manual: ")
 # These tests mostly wait for a server or a timer.
@@ -32,7 +32,7 @@ def ignored_in(program: str, filters: list[str]) -> dict[str, str]:
 def is_known(reason: str) -> bool:
     """Returns whether a step of CI selects this reason, or the test is not meant to run there."""
     return reason.startswith(NOT_FOR_CI) or any(
-        f'--reason "{reason}"' in step.script for step in (TEST | REST).values()
+        f'--reason "{reason}"' in step.script for step in (TEST | REST | BURST).values()
     )
 
 

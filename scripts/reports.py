@@ -17,6 +17,8 @@ DETAILS = [
     re.compile(r"^=+ (?:ERRORS|FAILURES) =+$.*?(?=^=+ (?:slowest|short test summary))", re.MULTILINE | re.DOTALL),
     re.compile(r"^={70}$.*?(?=^Ran \d+ test)", re.MULTILINE | re.DOTALL),
     re.compile(r"^✖ failing tests:$.*", re.MULTILINE | re.DOTALL),
+    # An error of rustc or clippy.
+    re.compile(r"^error(?:\[\w+\])?: [^\n]*\n +--> .*?\n$", re.MULTILINE | re.DOTALL),
 ]
 MAX_NAMES = 30
 MAX_DETAIL_LINES = 120

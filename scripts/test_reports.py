@@ -55,6 +55,10 @@ class Reports(unittest.TestCase):
     def test_node(self) -> None:
         self.assert_is_read(output_of("node --test --test-reporter=spec it.test.mjs", "it.test.mjs", JAVASCRIPT))
 
+    def test_a_compiler_error_is_shown_although_other_output_follows(self) -> None:
+        output = output_of("rustc main.rs; seq 100", "main.rs", "fn main() { broken() }")
+        self.assertIn("cannot find function `broken`", reports.excerpt(output)[0])
+
     def test_the_totals_of_several_programs_are_added(self) -> None:
         output = "C: 7 passed, 1 failed\nC hosts: 20 passed, 0 failed\n1 failed, 300 passed, 2 errors in 1.00s\n"
         self.assertEqual(reports.totals(output), (327, 4))

@@ -33,6 +33,7 @@ class Selection(unittest.TestCase):
             #[test] #[ignore = "slow"] #[should_panic] fn b() { panic!() }
             #[test] #[ignore = "slow, needs redis"] fn aa() { panic!() }
             #[test] #[ignore = "manual: writes a fixture"] fn c() { panic!() }
+            #[test] #[ignore = "burst"] fn e() { panic!() }
             #[test] fn d() { panic!() }""")
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("2 passed", done.stdout)

@@ -1,5 +1,7 @@
 //! Signals for the processes that a test has started.
 
+#![allow(clippy::panic, reason = "a failure here fails the test")]
+
 use std::process::Child;
 use std::time::Duration;
 
