@@ -27,9 +27,9 @@ def set_clock(file: Path, now_s: int) -> None:
 
 
 def stopped_clock(file: Path) -> dict[str, str]:
-    """Returns the environment of a server whose wall clock stands still between calls of `set_clock`. Needs Linux and cc.
+    """Returns the environment of a server whose wall clock stands still between calls of `set_clock`.
 
-    libfaketime cannot do that: it and Debian's jemalloc call each other at startup.
+    It needs Linux and cc. libfaketime cannot do this: it and Debian's jemalloc call each other at startup.
     """
     library = file.with_suffix(".so")
     if not library.exists():
