@@ -4,6 +4,11 @@ SHELL := bash
 # scripts/run.py runs steps at the same time itself.
 .NOTPARALLEL:
 
+# The name of a log reaches the program as it is. Neither make nor the shell expands it.
+# This comes first, because since make 4.4 each $(shell) expands the variables of the command line.
+override LOG := $(value LOG)
+export LOG
+
 CARGO ?= cargo
 PYTHON ?= python3
 PREFIX ?= /usr/local
@@ -12,9 +17,6 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 BUILT := $(or $(RATELIMIT_BUILT),$(TARGET)/release)
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
 RUN := $(PYTHON) scripts/run.py
-# The name of a log reaches the program as it is. Neither make nor the shell expands it.
-override LOG := $(value LOG)
-export LOG
 
 ##@ Getting started
 
