@@ -17,6 +17,16 @@
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <!-- test_java.py replaces these with the versions that Debian packages. -->
+    <compiler.version>3.10.1</compiler.version>
+    <gson.version>2.10</gson.version>
+    <install.version>3.1.0</install.version>
+    <jackson.version>2.14.0</jackson.version>
+    <jar.version>3.3.0</jar.version>
+    <jna.version>5.13.0</jna.version>
+    <junit.version>5.9.2</junit.version>
+    <resources.version>3.3.0</resources.version>
+    <servlet.version>5.0.0</servlet.version>
     <surefire.version>3.2.5</surefire.version>
     <tomcat.version>10.1.34</tomcat.version>
     <!-- Where cargo left the C library, and JNA's name of this platform. The jar contains the library. -->
@@ -56,31 +66,31 @@
     <dependency>
       <groupId>net.java.dev.jna</groupId>
       <artifactId>jna</artifactId>
-      <version>5.13.0</version>
+      <version>${jna.version}</version>
     </dependency>
     <!-- Only for ratelimit.web. The servlet container provides it. -->
     <dependency>
       <groupId>jakarta.servlet</groupId>
       <artifactId>jakarta.servlet-api</artifactId>
-      <version>5.0.0</version>
+      <version>${servlet.version}</version>
       <scope>provided</scope>
     </dependency>
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
-      <version>5.9.2</version>
+      <version>${junit.version}</version>
       <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>com.google.code.gson</groupId>
       <artifactId>gson</artifactId>
-      <version>2.10</version>
+      <version>${gson.version}</version>
       <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
-      <version>2.14.0</version>
+      <version>${jackson.version}</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -113,12 +123,12 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-resources-plugin</artifactId>
-        <version>3.3.0</version>
+        <version>${resources.version}</version>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.10.1</version>
+        <version>${compiler.version}</version>
         <configuration>
           <compilerArgs><arg>-Xlint:all,-classfile,-processing</arg><arg>-Werror</arg></compilerArgs>
         </configuration>
@@ -131,12 +141,12 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-jar-plugin</artifactId>
-        <version>3.3.0</version>
+        <version>${jar.version}</version>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-install-plugin</artifactId>
-        <version>3.1.0</version>
+        <version>${install.version}</version>
       </plugin>
     </plugins>
   </build>

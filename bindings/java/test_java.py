@@ -27,11 +27,6 @@ SETTINGS = f"""
   <mirrors><mirror><id>debian</id><mirrorOf>*</mirrorOf><url>file://{DEBIAN}</url></mirror></mirrors>
 </settings>
 """
-# Versions that differ from those in pom.xml.
-OTHERS = {
-    "surefire.version": "org/apache/maven/plugins/maven-surefire-plugin/2.22.3",
-    "tomcat.version": "org/apache/tomcat/embed/tomcat-embed-core/10.1.*",
-}
 
 PROJECT = f"""
 <project xmlns="http://maven.apache.org/POM/4.0.0">
@@ -42,13 +37,15 @@ PROJECT = f"""
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <servlet.version>5.0.0</servlet.version>
   </properties>
   <dependencies>
     <dependency>
       <groupId>ratelimit</groupId><artifactId>ratelimit</artifactId><version>{VERSION}</version>
     </dependency>
     <dependency>
-      <groupId>jakarta.servlet</groupId><artifactId>jakarta.servlet-api</artifactId><version>5.0.0</version>
+      <groupId>jakarta.servlet</groupId><artifactId>jakarta.servlet-api</artifactId>
+      <version>${{servlet.version}}</version>
     </dependency>
   </dependencies>
 </project>
@@ -64,13 +61,26 @@ def run(*command: str | Path, cwd: Path = HERE) -> str:
     return done.stdout
 
 
+def debian_versions() -> dict[str, str]:
+    """Returns a value for each version property of pom.xml: the newest version that this Debian has."""
+    pom = ElementTree.parse(HERE / "pom.xml")
+    versions = {}
+    for artifact in pom.findall(".//{*}dependency") + pom.findall(".//{*}plugin"):
+        group, name, version = (artifact.findtext(f"{{*}}{tag}", "") for tag in ("groupId", "artifactId", "version"))
+        directory = DEBIAN / group.replace(".", "/") / name
+        # The others are aliases, such as "debian" and "2.x".
+        numbered = [each.name for each in directory.iterdir() if re.fullmatch(r"[\d.]+", each.name)]
+        versions[version.strip("${}")] = max(numbered, key=lambda each: [int(part) for part in each.split(".")])
+    return versions
+
+
 def maven(*arguments: str, cwd: Path = HERE) -> str:
     command = ["mvn", "--batch-mode", f"-Dmaven.repo.local={LOCAL}"]
     if (DEBIAN / "net/java/dev/jna/jna").exists():
         settings = TARGET / "java" / "settings.xml"
         settings.write_text(SETTINGS)
         command += ["--settings", str(settings)]
-        command += [f"-D{name}={next(DEBIAN.glob(pattern)).name}" for name, pattern in OTHERS.items()]
+        command += [f"-D{name}={version}" for name, version in debian_versions().items()]
     return run(*command, *arguments, cwd=cwd)
 
 
