@@ -1,5 +1,6 @@
 //! Overload and recovery, for rate and concurrency limits: the store has a capacity, and the traffic never pauses.
 
+mod charges;
 mod cleanup;
 mod client;
 mod directed;

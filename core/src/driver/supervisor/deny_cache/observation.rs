@@ -32,12 +32,15 @@ impl Observation<'_> {
     pub(super) fn update_denial(&self, entry: &mut Entry, has_room: bool) {
         let Observation { ticket, sequence, .. } = *self;
         let is_newer = entry.denial.as_ref().is_none_or(|denial| denial.number < ticket.number);
+        let may_cache = is_newer
+            && ticket.caches_denial
+            && entry.returned_seq < ticket.number
+            && (has_room || entry.denial.is_some());
         match (ticket.to_send(self.operation), self.reply) {
             (Operation::Decide { take: true, .. }, Some(Reply::Decision(decision)))
                 if decision.kind == Kind::Denied =>
             {
-                let is_valid = is_newer && ticket.caches_denial && entry.returned_seq < ticket.number;
-                if is_valid && (has_room || entry.denial.is_some()) {
+                if may_cache {
                     let is_repeatable = entry.taken_seq < ticket.number;
                     entry.denial = Some(CachedDenial::new(decision, ticket, is_repeatable, self.clock, self.now_ms));
                 }
@@ -56,6 +59,15 @@ impl Observation<'_> {
                     && denial.is_refuted(ticket, reply, self.now_ms)
                 {
                     entry.denial = None;
+                }
+                // The denial of a check can be repeated, so that of a peek does not replace it.
+                if may_cache
+                    && let Operation::Decide { take: false, .. } = self.operation
+                    && let Some(decision) = self.decision()
+                    && decision.kind == Kind::Denied
+                    && !entry.denial.as_ref().is_some_and(|denial| denial.is_valid_at(self.now_ms))
+                {
+                    entry.denial = Some(CachedDenial::new(decision, ticket, false, self.clock, self.now_ms));
                 }
             }
             (Operation::Refund { .. } | Operation::Release { .. }, Some(_)) => {

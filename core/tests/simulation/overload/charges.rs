@@ -1,0 +1,101 @@
+//! The pattern "read, then charge" while reads are shed.
+
+use super::client::Store;
+use super::directed::{SMALL, world};
+use super::world::{Setup, World};
+use ratelimit_core::driver::{Executor, OnFailure, Operation, Supervisor};
+use ratelimit_core::{AsKey, DecidedBy, KeyRef, Policy};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::time::Duration;
+
+const QUOTA: u32 = 20;
+const OVERLOAD_S: u64 = 90;
+const LOCAL: Setup = Setup { on_failure: OnFailure::Local, ..SMALL };
+const STORES: [Store; 3] = [Store::Redis, Store::Through, Store::Postgres { batch: 16 }];
+
+fn peek() -> Operation<KeyRef<'static>> {
+    Operation::Decide { key: "ada".as_key(), cost: 1, take: false }
+}
+
+fn charge(cost: u32) -> Operation<KeyRef<'static>> {
+    Operation::Charge { key: "ada".as_key(), cost }
+}
+
+fn quota(world: &World, process: usize) -> Arc<Supervisor> {
+    let policies = [Policy::fixed_window(QUOTA.into(), Duration::from_secs(3_600))];
+    Arc::new(world.processes[process].limiter.with_policies(&policies).unwrap())
+}
+
+/// Returns how many uses pass during an overload. Each pair of processes reads in the first, and charges in the second.
+fn uses(setup: Setup, read: Operation<KeyRef<'static>>, pairs: &[(usize, usize)]) -> u32 {
+    let mut world = world(setup);
+    world.traffic(150, 10);
+    let passed = Arc::new(AtomicU32::new(0));
+    let ends_ms = world.runtime.now_ms() + OVERLOAD_S * 1_000;
+    for &(reader, charger) in pairs {
+        let (reader, charger) = (quota(&world, reader), quota(&world, charger));
+        let (runtime, passed) = (world.runtime.clone(), Arc::clone(&passed));
+        world.runtime.start(async move {
+            while runtime.now_ms() < ends_ms {
+                if runtime.finish(reader.start_valid(read, None)).await.permits() > 0 {
+                    passed.fetch_add(1, Relaxed);
+                    runtime.finish(charger.start_valid(charge(1), None)).await;
+                }
+                runtime.sleep(100).await;
+            }
+        });
+    }
+    let period = world.traffic(200, OVERLOAD_S);
+    assert!(world.share(&period) < 90, "checks must be shed");
+    passed.load(Relaxed)
+}
+
+#[test]
+fn each_process_adds_at_most_one_limit() {
+    for store in STORES {
+        for read in [peek(), Operation::Remaining("ada".as_key())] {
+            for pairs in [&[(0, 0)][..], &[(0, 0), (1, 1)]] {
+                let processes = pairs.len();
+                let passed = uses(Setup { store, processes, ..LOCAL }, read, pairs);
+                let bound = (u32::try_from(processes).unwrap() + 1) * QUOTA;
+                assert!((QUOTA..=bound).contains(&passed), "{passed} with {processes} in {store:?}, {read:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_denied_peek_stays_denied_if_another_process_charges() {
+    for store in STORES {
+        let passed = uses(Setup { store, processes: 2, ..LOCAL }, peek(), &[(0, 1)]);
+        assert!((QUOTA..=2 * QUOTA).contains(&passed), "{passed} in {store:?}");
+    }
+}
+
+#[test]
+fn a_healthy_store_leaves_nothing_for_the_fallback() {
+    let world = world(LOCAL);
+    let quota = quota(&world, 0);
+    let run = |operation| world.runtime.block_on(quota.start_valid(operation, None)).decision();
+    run(charge(QUOTA));
+    assert!(!run(peek()).is_allowed());
+    world.server().stall_until(world.runtime.now_ms() + 5_000);
+    let decision = run(peek());
+    assert_eq!((decision.decided_by, decision.remaining), (DecidedBy::Local, QUOTA - 1));
+}
+
+#[test]
+fn a_peek_that_was_denied_in_an_overload_denies_no_check_afterwards() {
+    let mut world = world(Setup { processes: 2, ..LOCAL });
+    let (own, other) = (quota(&world, 0), quota(&world, 1));
+    world.runtime.block_on(other.start_valid(charge(QUOTA), None));
+    world.traffic(150, 10);
+    // The backlog drains, and shedding stays active for three more deadlines.
+    world.runtime.run_for(1_500);
+    assert_eq!(world.runtime.block_on(own.start_valid(peek(), None)).decision().decided_by, DecidedBy::Store);
+    world.runtime.block_on(other.start_valid(Operation::Reset("ada".as_key()), None));
+    let check = Operation::Decide { key: "ada".as_key(), cost: 1, take: true };
+    let decision = world.runtime.block_on(own.start_valid(check, None)).decision();
+    assert!(decision.is_allowed() && !decision.degraded, "{decision:?}");
+}
