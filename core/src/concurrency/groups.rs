@@ -11,6 +11,9 @@ use core::task::Waker;
 /// A renewer whose timer is this late is on an event loop that is stopped or blocked.
 const STALL_MS: u64 = 1_000;
 
+/// The `loop_id` of a renewer that runs on a thread, or on an event loop that lasts as long as the process.
+pub(super) const LASTING_LOOP: u64 = 0;
+
 /// `C` is the claim of a lease.
 pub(super) struct Groups<C>(Vec<Group<C>>);
 
@@ -26,6 +29,8 @@ pub(super) struct Group<C> {
     pub(super) timer_ms: u64,
     pub(super) in_flight: usize,
     pub(super) has_new_lease: bool,
+    /// Whether the renewer stays for a while after its last lease. Otherwise it ends as soon as it can.
+    pub(super) lingers: bool,
 }
 
 /// A renewer, at the time of its poll.
@@ -45,6 +50,7 @@ impl<C> Group<C> {
             timer_ms: 0,
             in_flight: 0,
             has_new_lease: false,
+            lingers: false,
         }
     }
 
@@ -77,6 +83,16 @@ impl<C> Groups<C> {
 
     pub(super) fn wakers(&self) -> impl Iterator<Item = &Waker> {
         self.0.iter().filter_map(|group| group.waker.as_ref())
+    }
+
+    /// Returns the wakers of the renewers that have no lease left, and do not linger.
+    pub(super) fn ending_wakers(&self) -> impl Iterator<Item = &Waker> {
+        self.0.iter().filter(|group| !group.lingers && group.claims.is_empty()).filter_map(|group| group.waker.as_ref())
+    }
+
+    /// Returns whether any other renewer is working.
+    pub(super) fn has_other_renewer(&self, poll: RenewerPoll) -> bool {
+        self.0.iter().any(|group| group.has_other_renewer(poll))
     }
 
     /// Returns whether no group before the renewer's own has a working renewer.

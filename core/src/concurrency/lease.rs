@@ -1,6 +1,7 @@
 //! A held place.
 
 use super::grants::{Grants, Receipt};
+use super::groups::LASTING_LOOP;
 use super::pool::Pool;
 use super::renewal::next_renewal_ms;
 use super::renewer::Renewer;
@@ -36,7 +37,7 @@ impl Lease {
         let claim = (pool.store.grants != Grants::None).then(|| {
             let due_ms = acquired_ms + next_renewal_ms(pool.store.lease_ms, receipt.is_some());
             let receipt = Some(receipt.unwrap_or_else(|| pool.store.new_receipt()));
-            let state = Lock::new(ClaimState { receipt, due_ms, loop_id: 0, schedule: None });
+            let state = Lock::new(ClaimState { receipt, due_ms, loop_id: LASTING_LOOP, schedule: None });
             let number = pool.ledger.next_arrival();
             Arc::new(Claim { key: OwnedKey::new(key), number, row, acquired_ms, state })
         });
@@ -49,15 +50,18 @@ impl Lease {
 
     /// Has the lease renewed with the others of its limit. Returns the call that does so, unless that is running already.
     ///
-    /// Drive the call in the background. It ends after the last release, and keeps no lease alive. If it is dropped, the
-    /// next lease returns another one.
+    /// Drive the call in the background. It ends a few seconds after the last release, and keeps no lease alive. If it is
+    /// dropped, the next lease returns another one.
     #[must_use]
     pub fn renew(&self) -> Option<Call<()>> {
-        self.renew_on(0, usize::MAX)
+        self.renew_on(LASTING_LOOP, usize::MAX)
     }
 
     /// Like [`Lease::renew`], with one call for each `loop_id`, so that a lease does not depend on the event loop of
     /// another.
+    ///
+    /// An event loop can be closed right after its job. So the call ends with the loop's last lease, once the store has
+    /// confirmed its releases or another loop's call resends them. The `loop_id` 0 is for a thread, and means `renew`.
     ///
     /// `max_in_flight` is for a client with few connections, and caps the renewals of all event loops together. Further
     /// ones wait in the schedule, where they neither time out nor delay other calls.
@@ -70,7 +74,7 @@ impl Lease {
     #[must_use]
     pub fn renew_alone(&self) -> Option<Call<()>> {
         let claim = self.claim.as_ref()?;
-        self.renew_in(&Schedule::for_one_lease(), claim, 0, 1)
+        self.renew_in(&Schedule::for_one_lease(), claim, LASTING_LOOP, 1)
     }
 
     fn renew_in(
@@ -123,7 +127,7 @@ impl Lease {
         let call = match receipt {
             // After a clear, an anonymous grant of the same millisecond belongs to another lease.
             Some(receipt) if receipt.can_repeat_release() || self.pool.ledger.rows.contains(self.row) => {
-                self.pool.releaser.release(claim.key.as_key(), receipt, schedule.as_ref())
+                self.pool.releaser.release(claim.key.as_key(), receipt, schedule.as_ref(), loop_id)
             }
             _ => Call::done(()),
         };

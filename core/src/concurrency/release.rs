@@ -1,6 +1,7 @@
 //! Freeing a grant: the first try, and the queue entry that outlives it if the store does not confirm.
 
 use super::grants::Receipt;
+use super::groups::LASTING_LOOP;
 use super::release_queue::{Delivery, UnconfirmedRelease};
 use super::release_request::{AwaitedRelease, ReleaseRequest};
 use super::resend::{Resender, send_round};
@@ -28,8 +29,16 @@ impl Releaser {
         Releaser { store: Arc::clone(store), schedule: Arc::clone(schedule), next_number: AtomicU64::new(0) }
     }
 
-    /// Starts freeing a grant. Dropping the call does not cancel that. `schedule` is that of the lease, if there was one.
-    pub(super) fn release(&self, key: KeyRef<'_>, receipt: Receipt, schedule: Option<&Arc<Schedule>>) -> Call<()> {
+    /// Starts freeing a grant. Dropping the call does not cancel that.
+    ///
+    /// `schedule` and `loop_id` are those of the lease, if there was one.
+    pub(super) fn release(
+        &self,
+        key: KeyRef<'_>,
+        receipt: Receipt,
+        schedule: Option<&Arc<Schedule>>,
+        loop_id: u64,
+    ) -> Call<()> {
         // A store with timers retries releases in a background task, which reads only the pool's schedule.
         // With any other store, the lease's renewer retries them.
         let schedule = match schedule {
@@ -37,7 +46,7 @@ impl Releaser {
             _ => &self.schedule,
         };
         let state = Delivery::InFlight { until_ms: self.store.steady_ms() + self.store.deadline_ms() };
-        let Some(release) = self.queue_release(key, receipt, schedule, state) else { return Call::done(()) };
+        let Some(release) = self.queue_release(key, receipt, schedule, loop_id, state) else { return Call::done(()) };
         let call = AwaitedRelease(ReleaseRequest::send(&self.store, schedule, release));
         if self.store.wide.is_remote() {
             return Call::running(call);
@@ -48,14 +57,14 @@ impl Releaser {
 
     /// Frees a grant that has not become a lease.
     pub(super) fn discard(&self, key: KeyRef<'_>, receipt: Receipt) {
-        drop(self.release(key, receipt, None));
+        drop(self.release(key, receipt, None, LASTING_LOOP));
     }
 
     /// Frees what a failed attempt may have taken. It is not sent yet, because a blocking client would make the caller
     /// wait for the failed store again.
     pub(super) fn release_later(&self, key: KeyRef<'_>, receipt: Receipt, put: &mut StoreRequest) {
         let state = Delivery::Due { since_ms: self.store.steady_ms() };
-        if let Some(release) = self.queue_release(key, receipt, &self.schedule, state) {
+        if let Some(release) = self.queue_release(key, receipt, &self.schedule, LASTING_LOOP, state) {
             self.schedule.forget_when_freed(release.number, put);
         }
     }
@@ -76,6 +85,7 @@ impl Releaser {
         key: KeyRef<'_>,
         receipt: Receipt,
         schedule: &Arc<Schedule>,
+        loop_id: u64,
         state: Delivery,
     ) -> Option<UnconfirmedRelease> {
         self.store.release_query(key, receipt)?;
@@ -84,7 +94,7 @@ impl Releaser {
         let resend_ms = if outlasts_pause { self.store.lease_ms.max(LONG_FREEZE_MS) } else { self.store.lease_ms };
         let ends_ms = self.store.steady_ms() + resend_ms;
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
-        let release = UnconfirmedRelease { number, key: OwnedKey::new(key), receipt, ends_ms };
+        let release = UnconfirmedRelease { number, key: OwnedKey::new(key), receipt, loop_id, ends_ms };
         // A store on this machine replies at once, and has no IDs.
         if !self.store.wide.is_remote() {
             return Some(release);

@@ -15,6 +15,8 @@ pub(super) struct UnconfirmedRelease {
     pub(super) number: u64,
     pub(super) key: OwnedKey,
     pub(super) receipt: Receipt,
+    /// The event loop of its lease.
+    pub(super) loop_id: u64,
     /// When it is given up.
     pub(super) ends_ms: u64,
 }
@@ -79,6 +81,12 @@ impl Releases {
 
     pub(super) fn is_empty(&self) -> bool {
         self.0.lock().entries.is_empty()
+    }
+
+    /// Returns whether the release of a lease of this event loop is waiting for its reply.
+    pub(super) fn has_in_flight(&self, loop_id: u64, now_ms: u64) -> bool {
+        let is_in_flight = |entry: &Entry| matches!(entry.state, Delivery::InFlight { until_ms } if now_ms < until_ms);
+        self.0.lock().entries.values().any(|entry| entry.release.loop_id == loop_id && is_in_flight(entry))
     }
 
     /// Queues a release. Returns whether the caller has to start or wake a resender.

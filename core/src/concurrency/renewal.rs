@@ -69,9 +69,10 @@ impl Renewal {
             // The lease has ended meanwhile. If it had an ID, its release has left a tombstone.
             _ => (store.grants != Grants::WithIds).then_some(Receipt::Anonymous(grant)),
         };
+        let loop_id = state.loop_id;
         drop(state);
         if let Some(unused) = unused {
-            drop(releaser.release(key, unused, Some(schedule)));
+            drop(releaser.release(key, unused, Some(schedule), loop_id));
         }
         Ok(())
     }

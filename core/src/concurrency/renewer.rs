@@ -14,7 +14,7 @@ use core::task::Waker;
 
 /// Bounds the work of one poll, and the burst that the store sees.
 const MAX_IN_FLIGHT: usize = 512;
-/// The longest time for which a renewer outlasts its leases.
+/// The longest time for which a renewer lingers after its leases, and the longest sleep of any renewer.
 const MAX_IDLE_MS: u64 = 5_000;
 /// How often a renewer looks for room while others fill the cap.
 const FULL_POLL_MS: u64 = 20;
@@ -26,7 +26,7 @@ pub(super) struct Renewer {
     in_flight: Vec<Renewal>,
     max_in_flight: usize,
     resender: Resender,
-    /// It outlasts its leases until this steady time, so that short jobs do not each start a task.
+    /// A renewer that lingers does so until this steady time, so that short jobs do not each start a thread or task.
     stays_until_ms: u64,
     has_ended: bool,
 }
@@ -119,18 +119,28 @@ impl Renewer {
         let next_ms = groups.next(poll).map(|(due_ms, _)| due_ms);
         let room = self.max_in_flight - in_flight.len();
         let is_full = next_ms.is_some_and(|due_ms| groups.used_by_others(poll, due_ms) >= room);
+        let has_successor = groups.has_other_renewer(poll);
         let group = groups.of(poll.loop_id);
         group.in_flight = in_flight.len();
 
-        if mem::take(&mut group.has_new_lease) && !schedule.is_for_one_lease {
+        if mem::take(&mut group.has_new_lease) && group.lingers {
             self.stays_until_ms = steady_ms + idle_ms;
         }
         let has_releases = !pool.store.has_timers() && !schedule.releases.is_empty();
-        let is_idle = next_ms.is_none() && in_flight.is_empty() && !has_releases && resend_ms.is_none();
-        if is_idle && steady_ms >= self.stays_until_ms {
+        let is_idle = next_ms.is_none() && in_flight.is_empty() && steady_ms >= self.stays_until_ms;
+        let has_resends = has_releases || resend_ms.is_some();
+        // Another renewer can take over the resends, but not a request that runs on this event loop.
+        let can_hand_over = || {
+            has_successor && !self.resender.has_in_flight() && !schedule.releases.has_in_flight(poll.loop_id, steady_ms)
+        };
+        if is_idle && (!has_resends || can_hand_over()) {
             // The caller still has this waker, so dropping the copy under the lock frees nothing.
             group.waker = None;
             self.has_ended = true;
+            drop(groups);
+            if resend_ms.is_some() {
+                schedule.wake();
+            }
             return Ok(());
         }
 

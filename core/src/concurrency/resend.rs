@@ -95,6 +95,10 @@ impl Resender {
         }
     }
 
+    pub(super) fn has_in_flight(&self) -> bool {
+        !self.in_flight.is_empty()
+    }
+
     fn poll_in_flight(&mut self, waker: &Waker) -> Option<u64> {
         let mut sleep_ms = None;
         self.in_flight.retain_mut(|sent| match sent.poll(waker) {

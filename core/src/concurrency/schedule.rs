@@ -3,7 +3,7 @@
 //! A pool has one schedule. In an edge worker each lease has its own, because timers end with their request.
 
 use super::grants::Receipt;
-use super::groups::Groups;
+use super::groups::{Groups, LASTING_LOOP};
 use super::release_queue::Releases;
 use super::rows::RowId;
 use crate::driver::StoreRequest;
@@ -67,6 +67,7 @@ impl Schedule {
         let mut groups = self.groups.lock();
         let group = groups.of(loop_id);
         group.has_new_lease = true;
+        group.lingers = loop_id == LASTING_LOOP && !self.is_for_one_lease;
         group.claims.insert((own.due_ms, claim.number), Arc::clone(claim));
         let (is_running, is_early) = (group.waker.is_some(), own.due_ms < group.wakes_ms);
         if !is_running {
@@ -83,12 +84,12 @@ impl Schedule {
 
     pub(super) fn remove(&self, loop_id: u64, due_ms: u64, number: u64) {
         self.groups.lock().of(loop_id).claims.remove(&(due_ms, number));
-        self.wake_if_for_one_lease();
+        self.wake_ending();
     }
 
     pub(super) fn forget_release(&self, number: u64) {
         self.releases.remove(number);
-        self.wake_if_for_one_lease();
+        self.wake_ending();
     }
 
     /// Keeps a release from being resent if the late result of a request makes it unnecessary.
@@ -97,10 +98,11 @@ impl Schedule {
         request.notify_when_freed(Box::new(move || schedule.forget_release(number)));
     }
 
-    /// Lets the renewer of a request end as soon as it has nothing left to do.
-    fn wake_if_for_one_lease(&self) {
-        if self.is_for_one_lease {
-            self.wake();
+    /// Wakes the renewers that may have nothing left to do, so that they end before their request or event loop does.
+    pub(super) fn wake_ending(&self) {
+        let wakers: Vec<_> = self.groups.lock().ending_wakers().cloned().collect();
+        for waker in wakers {
+            waker.wake();
         }
     }
 

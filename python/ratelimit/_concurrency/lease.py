@@ -67,6 +67,10 @@ class ClientLease(Lease):
         if tasks.running() is not None:
             self._is_held = False
         await super().arelease()
+        # The release has woken the task that renews this loop's leases. The loop may stop with this job, before it
+        # would read the notifier, and that task must end first.
+        if self._loop is not None and self._loop is tasks.running():
+            tasks.current().read_notifier()
 
     def abandon(self) -> None:
         # Not on this thread: a finalizer can interrupt the client while it holds a lock.

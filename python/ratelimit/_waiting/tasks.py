@@ -85,6 +85,10 @@ class Scheduler(ABC):
             if waiter := self.waiters.get(token):
                 waiter.wake()
 
+    def read_notifier(self) -> None:
+        """Wakes the tasks whose calls have been woken."""
+        self.wake(self.notifier.take())
+
     def close(self) -> None:
         """Closes the notifier's sockets without waiting for garbage collection."""
         del self.notifier
@@ -187,7 +191,7 @@ class Watcher:
             loop.call_later(POLL_S, self.start)
 
     def read(self) -> None:
-        self._scheduler.wake(self._scheduler.notifier.take())
+        self._scheduler.read_notifier()
 
     def read_in_thread(self) -> None:
         """Reads the notifier for an event loop without `add_reader`, such as the default one on Windows."""

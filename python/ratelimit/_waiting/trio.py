@@ -70,7 +70,7 @@ class TrioScheduler(Scheduler):
                 await trio.lowlevel.wait_readable(self.notifier.fileno())
             except OSError:
                 await trio.sleep(POLL_S)
-            self.wake(self.notifier.take())
+            self.read_notifier()
 
     async def _run(self) -> None:
         while True:

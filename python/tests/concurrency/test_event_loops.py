@@ -4,6 +4,7 @@ import asyncio
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import pytest
 import trio
@@ -62,3 +63,22 @@ def test_a_lease_is_renewed_after_the_event_loop_of_an_earlier_job(
             asyncio.run(long_job())
         finally:
             may_end.set()
+
+
+@pytest.mark.parametrize("job_s", [0, 0.001, 0.4], ids=["no await", "short", "with a renewal"])
+def test_a_finished_job_leaves_no_task_in_its_event_loop(job_s: float) -> None:
+    jobs = create(8, Table().store("async"), lease_ms=1000)
+
+    async def job(key: str) -> None:
+        async with jobs.hold(key, timeout=60):
+            if job_s:
+                await asyncio.sleep(job_s)
+
+    def tasks_left_by(key: str) -> set[asyncio.Task[object]]:
+        with closing(asyncio.new_event_loop()) as loop:
+            loop.run_until_complete(job(key))
+            return asyncio.all_tasks(loop)
+
+    assert [tasks_left_by("ada") for _ in range(2)] == [set(), set()]
+    with ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(tasks_left_by, "abcd")) == [set()] * 4

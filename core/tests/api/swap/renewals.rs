@@ -112,3 +112,66 @@ fn the_ledger_still_bounds_grants_after_the_first_event_loop_has_ended() {
     jobs.process.database.rows.lock().unwrap().clear();
     assert!(jobs.acquire("bob").is_none());
 }
+
+fn has_ended(call: &mut Call<()>) -> bool {
+    call.poll(Waker::noop()) == Step::Done(())
+}
+
+impl Jobs {
+    /// Starts releasing the newest lease.
+    fn release(&mut self) -> Call<()> {
+        let mut release = self.leases.pop().unwrap().release();
+        assert!(!has_ended(&mut release));
+        release
+    }
+
+    /// Lets the newest function of a release return, until the store has confirmed it.
+    fn confirm(&self, release: &mut Call<()>) {
+        while !has_ended(release) {
+            self.process.answer(self.process.in_flight().len() - 1);
+        }
+    }
+
+    fn fail(&self, release: &mut Call<()>) {
+        self.process.reply(0, Err("the database is down".into()));
+        assert!(has_ended(release));
+    }
+}
+
+#[test]
+fn the_renewer_of_an_event_loop_ends_with_its_last_release_and_that_of_a_thread_lingers() {
+    for (loop_id, ends) in [(1, true), (0, false)] {
+        let mut jobs = Jobs::new(8);
+        let mut renewer = jobs.hold("ada", loop_id).unwrap();
+        let mut release = jobs.release();
+        assert!(!has_ended(&mut renewer));
+        jobs.confirm(&mut release);
+        assert_eq!(has_ended(&mut renewer), ends);
+    }
+}
+
+#[test]
+fn a_renewer_does_not_wait_for_the_release_of_another_event_loop() {
+    let mut jobs = Jobs::new(8);
+    let (mut first, mut second) = (jobs.hold("ada", 1).unwrap(), jobs.hold("bob", 2).unwrap());
+    let _slow_release = jobs.release();
+    assert!(!has_ended(&mut second));
+    let mut release = jobs.release();
+    jobs.confirm(&mut release);
+    assert!(has_ended(&mut first));
+    assert!(!has_ended(&mut second));
+}
+
+#[test]
+fn a_failed_release_is_handed_over_and_the_last_renewer_stays_to_resend_it() {
+    let mut jobs = Jobs::new(8);
+    let (mut first, mut second) = (jobs.hold("ada", 1).unwrap(), jobs.hold("bob", 2).unwrap());
+    let mut release = jobs.release();
+    jobs.fail(&mut release);
+    assert!(has_ended(&mut second));
+    let mut release = jobs.release();
+    jobs.confirm(&mut release);
+    assert_eq!((jobs.poll(&mut first), jobs.process.in_flight()), (1, vec!["load bob".into()]));
+    jobs.confirm(&mut first);
+    assert!(jobs.acquire("bob").is_some());
+}
