@@ -3,7 +3,8 @@
 //! A request has two limits. The *deadline* is how long a healthy store may take. The caller's *timeout* is how long
 //! that caller will wait, which can be shorter or longer.
 
-/// How long a background task waits for a reply whose caller has left.
+/// How long a background task waits for a reply whose caller has left. A later reply is lost, so this also bounds how
+/// long anything is sent, held or awaited for the sake of such a reply.
 pub(super) const LATE_MS: u64 = 10_000;
 pub(super) const TIMED_OUT: &str = "no answer before the timeout";
 

@@ -53,8 +53,8 @@ impl Health {
         self.seen.lock().staleness.take_call()
     }
 
-    /// Reports that a request has failed or timed out. If it was sent after the last freeze, that is fresh evidence.
-    pub(in crate::driver) fn request_failed(&self, sent_ms: u64, now_ms: u64) {
+    /// Ends the stale state if a request that was sent after the last freeze has failed or timed out. It counts no failure.
+    pub(in crate::driver) fn confirm_failure(&self, sent_ms: u64, now_ms: u64) {
         let mut seen = self.seen.lock();
         self.detect_freeze_by_timer(&mut seen, now_ms);
         seen.staleness.request_failed(sent_ms);

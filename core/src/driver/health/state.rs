@@ -39,7 +39,8 @@ pub(super) enum Scope {
 pub(super) enum BreakerState {
     /// Requests are sent. A deadline without any reply opens the breaker.
     Closed,
-    /// Closed, but replies have been late. It takes 10 seconds without a reply to open the breaker.
+    /// Closed, but replies have been late. `Health::explain` then takes a missed deadline for a timeout only after
+    /// 10 seconds without a reply. Failures still open the breaker.
     Slow,
     /// Closed for as long as the store reports that it is preparing. Nothing opens the breaker meanwhile.
     Busy,
@@ -47,9 +48,11 @@ pub(super) enum BreakerState {
     Open,
     /// Like `Open`, but only for the keys that have failed. The breaker is closed for all others.
     OpenForKey,
-    /// Open on weak evidence. Requests fail at once as *busy*, so no check fails open before a probe confirms the failure.
+    /// Open on weak evidence, so no check may fail open before a probe confirms the failure. A check that the local
+    /// fallback can decide fails at once as *busy*. All other requests are still sent.
     Unproven,
-    /// Open on evidence from before a freeze. Like `Unproven`, but one call is sent at once to get new evidence.
+    /// Open on evidence from before a freeze. Like `Unproven`, but one check is sent at once to get new evidence.
+    /// Only a store with its own connections gets into this state.
     Stale,
 }
 

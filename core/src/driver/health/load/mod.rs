@@ -23,7 +23,7 @@ use overload::Overload;
 use ratios::{CLEANUP_DELAY, MAX_MARGIN, QUEUE_DELAY, TARGET_LATENCY};
 use wave::Wave;
 
-/// Rollbacks and tombstones may always have this many requests in flight, unless checks are being shed.
+/// Rollbacks and tombstones may always have this many requests in flight, unless the server is overloaded for all keys.
 const MIN_CLEANUP: usize = 4;
 
 /// What one process knows about the queue in front of a server. It sees only its own requests.
@@ -162,7 +162,8 @@ impl Load {
 
     /// Returns how many rollbacks or tombstones may be in flight. While the server has no queue, it is at least `if_idle`.
     ///
-    /// A *tombstone* is the release of a lease that the store may not have received yet. It is cleanup, like a rollback.
+    /// A *tombstone* marks a lease as released, in case the request that acquires it is still on its way. Writing one is
+    /// cleanup, like a rollback.
     pub(crate) fn cleanup_share(&self, if_idle: usize, deadline_ms: u64, now_ms: u64) -> usize {
         let state = self.0.lock();
         let share = state.wave.replies_in(CLEANUP_DELAY.of(deadline_ms)).try_into().unwrap_or(usize::MAX);

@@ -2,6 +2,16 @@
 //!
 //! Only an overloaded server gets faster with a shorter backlog. One that is merely slow or distant does not, so shedding
 //! would only keep it from counting. A growing latency tells the two apart.
+//!
+//! [`Overload::observe`] sees each wave of replies, and moves the *period* in which checks are shed:
+//!
+//! | observation | effect on the period |
+//! |---|---|
+//! | a streak of late replies whose latency grows, or that has lasted two deadlines | starts it, or renews its end and cap |
+//! | a high latency that lasts, or a timeout | moves its end, up to the cap |
+//! | a high latency that lasts while most checks are shed | renews its end and cap |
+//! | a high latency with a much shorter backlog | ends it at once |
+//! | none of these for three deadlines | lets it end |
 
 use super::Admitted;
 use super::period::ActivePeriod;
@@ -85,13 +95,14 @@ impl Overload {
         let has_lost_throughput = USELESS_SHEDDING_FACTOR * wave.backlog < self.first_wave.replies_in(wave.latency_ms);
         if self.period.includes(wave.began_ms) && has_short_backlog && has_lost_throughput {
             self.period = ActivePeriod::default();
-            // The same streak starts another period only if its latency grows by as much again.
+            // The server is this slow without a queue, so this streak starts another period only at about twice the latency.
             if let Some(streak) = &mut self.late_streak {
                 streak.growth_ms = wave.latency_ms;
             }
         }
     }
 
+    /// Keeps shedding because a queue still stands. A slow reply for another key extends shedding to all keys.
     fn prolong(&mut self, wave: &Wave) {
         // In a flood, one second without shedding would queue many seconds of work, so the period's cap moves too.
         let is_flood = self.shed > FLOOD_FACTOR * self.admitted;
