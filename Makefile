@@ -51,7 +51,7 @@ test: ## Test the core, C, Python, JavaScript and the Redis store
 	@$(RUN) test
 
 test-all: ## Run every test
-	@$(RUN) test test-rest test-burst
+	@$(RUN) test test-python-newest test-rest test-burst
 
 check: ## Check formatting, lints, types, workflows, the documentation site and generated files. Changes no source file
 	@$(RUN) check
@@ -114,7 +114,8 @@ test-javascript: ## The npm package in Node.js, as a native addon and as WebAsse
 
 ##@ What `make test-all` adds
 
-test-rest: ## All of these
+test-python-newest: ## `make test-python` with the same wheel on the newest stable Python
+test-rest: ## All of the following
 test-rust: ## `cargo test` with all seeds: every crate's tests, the simulations, and the Rust examples in the manual
 test-rust-slow: ## The Rust tests that are marked as slow
 test-redis-others: ## The other Rust tests that need Redis, such as the CLI's
@@ -127,7 +128,6 @@ test-c-host: ## The C library with every store, in programs that daemonize, bloc
 test-c-install: ## The installed C library, found by pkg-config and CMake
 test-python-web: ## The Python middleware, in real servers
 test-python-slow: ## The Python tests that are marked as slow: gunicorn, and installing for each Python version
-test-python-newest: ## `make test-python` with the same wheel on the newest stable Python
 test-python-postgres: ## The wheel with PostgreSQL: TLS and failures
 test-python-types: ## The type stubs, and programs written for released versions
 test-javascript-slow: ## The npm package: memory leaks, released programs, and the HTTP vectors in each framework

@@ -66,9 +66,9 @@ def build(script: str, after: str = "", needs: str = "", wants: str = "", follow
     return Step(script, after, needs, wants, is_build=True, limit_s=BUILD_LIMIT_S, follows=follows)
 
 
-def over_c(script: str, needs: str, after: str = "", linux_only: bool = True) -> Step:
+def over_c(script: str, needs: str, after: str = "", wants: str = "", linux_only: bool = True) -> Step:
     """Returns a test that uses the installed C library. Most also need the file store or other parts of Linux."""
-    return Step(script, f"build-c {after}", needs, linux_only=linux_only)
+    return Step(script, f"build-c {after}", needs, wants, linux_only=linux_only)
 
 
 def on_platform(system: str, needs: str, after: str = "") -> Step:
@@ -106,7 +106,8 @@ def unittest(folder: str, pattern: str = "test*.py", python: str = "$PYTHON") ->
 
 
 def pytest(arguments: str) -> str:
-    return f'cd python; "$BIN/pytest" -p no:cacheprovider -q --durations 8 --timeout $TEST_LIMIT_S {arguments} $ARGS'
+    options = "-p no:cacheprovider -q --tb short --durations 8 --timeout $TEST_LIMIT_S"
+    return f'cd python; "$BIN/pytest" {options} {arguments} $ARGS'
 
 
 # With this variable Node.js takes three times as long to start, and the tests connect only to their own servers.

@@ -4,13 +4,17 @@ import re
 from typing import NamedTuple
 
 # The closing lines of cargo, pytest and the project's own programs, such as "1 failed, 3396 passed in 90.12s".
-TOTALS = re.compile(r"^(?:test result: \w+\. |[\w ]+: )?(\d+ (?:passed|failed|errors?)\b.*)", re.MULTILINE)
+TOTALS = re.compile(
+    r"^(?:test result: \w+\. |C: |C hosts: |leases: )?(\d+ (?:passed|failed|errors?)\b.*)", re.MULTILINE
+)
 NODE_TOTAL = re.compile(r"^\S (pass|fail|cancelled) (\d+)$", re.MULTILINE)
 UNITTEST_TOTALS = re.compile(r"^Ran (\d+) tests? in .*\n\n(?:OK|FAILED)(.*)", re.MULTILINE)
 MAVEN_TOTAL = re.compile(r"^Tests run: (\d+)", re.MULTILINE)
 
 # The line that names a failed test in cargo, in pytest and the project's own programs, in unittest, and in Node.js.
-FAILED_TEST = re.compile(r"^(?:test .* FAILED|(?:FAILED|ERROR) [^(].*|(?:FAIL|ERROR): .*|test at .*\n✖ .*)$", re.M)
+FAILED_TEST = re.compile(
+    r"^(?:test .* \.\.\. FAILED|(?:FAILED|ERROR) [^(\s].*|(?:FAIL|ERROR): .*|test at .*\n✖ .*)$", re.M
+)
 # The part in which each of them explains its failures. The output of other programs can follow it.
 DETAILS = [
     re.compile(r"^failures:$.*?^test result: FAILED", re.MULTILINE | re.DOTALL),
@@ -21,7 +25,7 @@ DETAILS = [
     re.compile(r"^error(?:\[\w+\])?: [^\n]*\n +--> .*?\n$", re.MULTILINE | re.DOTALL),
 ]
 MAX_NAMES = 30
-MAX_DETAIL_LINES = 120
+HEAD_LINES = 60
 TAIL_LINES = 60
 
 
@@ -60,7 +64,10 @@ def excerpt(output: str) -> list[str]:
     names = [name.replace("\n", " ") for name in FAILED_TEST.findall(output)]
     if len(names) > MAX_NAMES:
         names = [*names[:MAX_NAMES], f"and {len(names) - MAX_NAMES} more"]
-    reports = "\n".join(report for pattern in DETAILS for report in pattern.findall(output))
-    if reports:
-        return names + reports.splitlines()[:MAX_DETAIL_LINES]
-    return names + output.splitlines()[-TAIL_LINES:]
+    # A step with several builds can repeat the same error.
+    reports = dict.fromkeys(report for pattern in DETAILS for report in pattern.findall(output))
+    lines = "\n".join(reports).splitlines()
+    # A traceback has its cause at the end.
+    if len(lines) > HEAD_LINES + TAIL_LINES:
+        lines = [*lines[:HEAD_LINES], "...", *lines[-TAIL_LINES:]]
+    return names + (lines or output.splitlines()[-TAIL_LINES:])

@@ -169,12 +169,6 @@ REST = {
     "test-python-slow": Step(
         pytest("-m 'slow and not postgres'"), "build-wheel build-venv-all build-older", wants="redis-server"
     ),
-    "test-python-newest": Step(
-        f'BIN="$CARGO_TARGET_DIR/python/newest/bin"; "$BIN/python" --version; {INSTALL_WHEEL}\n'
-        + pytest("--ignore tests/web"),
-        "build-wheel build-newest-python",
-        wants="redis-server openssl",
-    ),
     "test-python-postgres": Step(
         pytest("-m postgres"), "build-wheel build-venv-all", "postgresql pgbouncer redis-server openssl"
     ),
@@ -243,7 +237,7 @@ REST = {
         "build-venv-all",
         linux_only=False,
     ),
-    "test-c-host": over_c('"$PYTHON" tests/c/host/run.py $ARGS', "cc locales redis-server postgresql"),
+    "test-c-host": over_c('"$PYTHON" tests/c/host/run.py $ARGS', "cc redis-server postgresql", wants="locales"),
     "test-c-install": over_c(unittest("tests/c"), "pkg-config cmake", linux_only=False),
     "test-command": Step(
         unittest("tests/released", "test_command.py")
@@ -255,6 +249,16 @@ REST = {
     "test-model": Step(unittest("tests/reference"), needs="cc"),
     "test-scripts": Step(
         unittest("scripts") + unittest("benches") + unittest("tests/recovery"), "build-venv", "cargo cc node"
+    ),
+}
+
+# A new Python can fail it without any change here, so no publishing workflow waits for it.
+NEWEST = {
+    "test-python-newest": Step(
+        f'BIN="$CARGO_TARGET_DIR/python/newest/bin"; "$BIN/python" --version; {INSTALL_WHEEL}\n'
+        + pytest("--ignore tests/web"),
+        "build-wheel build-newest-python",
+        wants="redis-server openssl",
     ),
 }
 
@@ -429,7 +433,7 @@ FORMAT = build(
     "cargo rustfmt node",
 )
 
-STEPS = {**BUILDS, **TEST, **REST, **BURST, **PLATFORMS, **LATEST, **CHECK, **PACKAGES, "format": FORMAT}
+STEPS = {**BUILDS, **TEST, **REST, **NEWEST, **BURST, **PLATFORMS, **LATEST, **CHECK, **PACKAGES, "format": FORMAT}
 GROUPS = {
     "test": list(TEST),
     "test-rest": list(REST),

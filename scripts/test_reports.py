@@ -13,11 +13,13 @@ from tools import TARGET
 RUST = """#[test] fn a() {} #[test] fn b() {} #[test] fn broken() { panic!("the cause") }""" + "".join(
     f"#[test] #[ignore] fn skipped_{number}() {{}}" for number in range(100)
 )
-PYTHON = """import unittest
+PYTHON = """import logging, unittest
 class Tests(unittest.TestCase):
     def test_a(self): pass
     def test_b(self): pass
-    def test_broken(self): self.fail("the cause")
+    def test_broken(self):
+        logging.error("a log line")
+        self.fail("the cause")
 for number in range(100):
     setattr(Tests, f"test_skipped_{number}", lambda self, reason=f"reason {number}": self.skipTest(reason))
 """
@@ -61,7 +63,14 @@ class Reports(unittest.TestCase):
 
     def test_the_totals_of_several_programs_are_added(self) -> None:
         output = "C: 7 passed, 1 failed\nC hosts: 20 passed, 0 failed\n1 failed, 300 passed, 2 errors in 1.00s\n"
+        # These are the assertions of one test.
+        output += "vectors: 7407 passed, 1 failed\n"
         self.assertEqual(reports.totals(output), (327, 4))
+
+    def test_a_long_report_keeps_its_end(self) -> None:
+        output = "failures:\n" + "a frame\n" * 500 + "the cause\ntest result: FAILED"
+        lines = reports.excerpt(output)
+        self.assertEqual((len(lines), lines[-2]), (reports.HEAD_LINES + 1 + reports.TAIL_LINES, "the cause"))
 
     def test_without_a_report_the_end_of_the_output_is_shown(self) -> None:
         lines = [str(number) for number in range(100)]

@@ -114,6 +114,8 @@ class Runner(unittest.TestCase):
     def test_make_lists_every_test_and_every_tool_is_known(self) -> None:
         listed = re.findall(r"^(test-[a-z-]+): ##", (tools.ROOT / "Makefile").read_text(), re.MULTILINE)
         others = ["test-all", "test-rest", "test-burst", "test-platforms", "test-recovery", "test-fresh"]
-        self.assertEqual(set(listed), {*steps.TEST, *steps.REST, *steps.BURST, *steps.PLATFORMS, *others})
+        self.assertEqual(
+            set(listed), {*steps.TEST, *steps.REST, *steps.NEWEST, *steps.BURST, *steps.PLATFORMS, *others}
+        )
         for step in steps.STEPS.values():
             self.assertLessEqual(set(f"{step.needs} {step.wants}".split()), set(tools.TOOLS))

@@ -74,6 +74,7 @@ class Selection(unittest.TestCase):
             return {step for word in words for step in steps.GROUPS.get(word, [word])}
 
         self.assertLessEqual(set(steps.BURST), set(steps.GROUPS["release-check"]))
-        self.assertLessEqual(set(steps.BURST), steps_in(".ci/run"))
+        self.assertLessEqual({*steps.BURST, *steps.NEWEST}, steps_in(".ci/run"))
         for workflow in ("npm", "python", "release-gate", "test"):
-            self.assertEqual(steps_in(f".github/workflows/{workflow}.yml") & {*steps.BURST, "test-all"}, set())
+            named = steps_in(f".github/workflows/{workflow}.yml")
+            self.assertEqual(named & {*steps.BURST, *steps.NEWEST, "burst", "test-all"}, set())

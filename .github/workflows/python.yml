@@ -112,7 +112,6 @@ jobs:
       - run: |
           pip install --no-index --no-deps dist/*.whl
           pytest tests --all --ignore tests/package/test_installation.py --ignore tests/older
-          pytest tests -m burst
         working-directory: python
 
   sdist:

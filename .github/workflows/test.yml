@@ -1,5 +1,5 @@
 # Runs the tests for every push and pull request, and before a release.
-# It leaves out the burst tests: they need an idle machine, and a shared runner is not one.
+# It leaves out the steps that need an idle machine, which a shared runner is not, and the one on the newest Python.
 name: test
 
 on:

@@ -1,4 +1,4 @@
-"""Starts workers, Redis and PostgreSQL, each with a wall clock that the test sets through libfaketime."""
+"""Starts workers, Redis and PostgreSQL, each with a wall clock that the test sets."""
 
 import glob
 import json

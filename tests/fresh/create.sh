@@ -51,6 +51,7 @@ git bundle create --quiet "$system$home/ratelimit.bundle" HEAD
 cp follow-readme.sh "$system$home"
 inside chown --recursive "$account:" "$home"
 
+# bash starts a background job with SIGINT ignored, which a newcomer's terminal does not.
 inside setpriv --reuid "$account" --regid "$account" --init-groups \
-  env --chdir="$home" HOME="$home" USER="$account" PATH="$home/.cargo/bin:/usr/bin" \
+  env --default-signal --chdir="$home" HOME="$home" USER="$account" PATH="$home/.cargo/bin:/usr/bin" \
   bash follow-readme.sh "$(basename "$toolchain")"

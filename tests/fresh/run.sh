@@ -31,6 +31,11 @@ system=$work/system
 # The system's mounts exist only in its own namespace, so none of them is visible here.
 clean_up() {
   local status=$? logs=$system/home/$account/ratelimit/target/logs
+  # After a signal, the system may still be running. unshare ignores SIGTERM while it waits.
+  if [ -n "$(jobs -pr)" ]; then
+    kill -KILL %1
+    wait || true
+  fi
   if [ "$status" != 0 ] && [ -d "$logs" ]; then
     mv "$logs" "$work/logs"
     echo "test-fresh: the logs are in $work/logs" >&2
@@ -41,5 +46,6 @@ clean_up() {
 trap clean_up EXIT
 
 # All processes of the PID namespace end with its first one, so no server outlives the run.
-unshare --mount --pid --fork --kill-child --mount-proc ./create.sh "$system" "$account" "$rustup" "$toolchain" </dev/null
+unshare --mount --pid --fork --kill-child --mount-proc ./create.sh "$system" "$account" "$rustup" "$toolchain" </dev/null &
+wait $!
 echo "test-fresh: passed as $account"

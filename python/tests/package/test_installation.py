@@ -49,10 +49,15 @@ def interpreters() -> dict[str, str]:
 
 def install(python: str, folder: Path, *what: str) -> Path:
     """Creates an environment, installs packages into it and returns its interpreter."""
-    # With the interpreter's own pip, because that of an older Python may not run on it.
-    subprocess.run([python, "-m", "venv", folder], check=True)
     inside = folder / "bin/python"
-    subprocess.run([inside, "-m", "pip", "--quiet", "install", "--no-cache-dir", "--no-compile", *what], check=True)
+    # This Python's pip may not run on a newer one, so each uses its own. Debian's has none without python3-venv.
+    if subprocess.run([python, "-c", "import ensurepip"], capture_output=True).returncode == 0:
+        subprocess.run([python, "-m", "venv", folder], check=True)
+        pip = [inside, "-m", "pip"]
+    else:
+        subprocess.run([python, "-m", "venv", "--without-pip", folder], check=True)
+        pip = [sys.executable, "-m", "pip", "--python", inside]
+    subprocess.run([*pip, "--quiet", "install", "--no-cache-dir", "--no-compile", *what], check=True)
     return inside
 
 
