@@ -87,15 +87,54 @@ fn a_healthy_store_leaves_nothing_for_the_fallback() {
 
 #[test]
 fn a_peek_that_was_denied_in_an_overload_denies_no_check_afterwards() {
-    let mut world = world(Setup { processes: 2, ..LOCAL });
+    let world = shedding_world();
     let (own, other) = (quota(&world, 0), quota(&world, 1));
     world.runtime.block_on(other.start_valid(charge(QUOTA), None));
-    world.traffic(150, 10);
-    // The backlog drains, and shedding stays active for three more deadlines.
-    world.runtime.run_for(1_500);
     assert_eq!(world.runtime.block_on(own.start_valid(peek(), None)).decision().decided_by, DecidedBy::Store);
     world.runtime.block_on(other.start_valid(Operation::Reset("ada".as_key()), None));
     let check = Operation::Decide { key: "ada".as_key(), cost: 1, take: true };
     let decision = world.runtime.block_on(own.start_valid(check, None)).decision();
     assert!(decision.is_allowed() && !decision.degraded, "{decision:?}");
+}
+
+/// Returns a world that is shedding, and whose backlog has just drained.
+fn shedding_world() -> World {
+    let mut world = world(Setup { processes: 2, ..LOCAL });
+    world.traffic(200, 20);
+    world.runtime.run_for(1_000);
+    world
+}
+
+/// Returns whether a peek is allowed while the store replies to nothing.
+fn is_allowed_without_store(world: &World, quota: &Arc<Supervisor>) -> bool {
+    world.server().stall_until(world.runtime.now_ms() + 5_000);
+    let decision = world.runtime.block_on(quota.start_valid(peek(), None)).decision();
+    assert!(decision.degraded);
+    decision.is_allowed()
+}
+
+#[test]
+fn the_fallback_denies_a_key_that_is_used_up_until_its_charge_is_refunded() {
+    for is_refunded in [false, true] {
+        let world = shedding_world();
+        let quota = quota(&world, 0);
+        let decision = world.runtime.block_on(quota.start_valid(charge(QUOTA), None)).decision();
+        if is_refunded {
+            world.runtime.block_on(quota.start_valid(Operation::Refund { key: "ada".as_key(), decision }, None));
+        }
+        assert_eq!(is_allowed_without_store(&world, &quota), is_refunded);
+    }
+}
+
+#[test]
+fn a_denied_peek_replaces_the_denial_of_a_larger_cost() {
+    for take in [false, true] {
+        let world = shedding_world();
+        let (own, other) = (quota(&world, 0), quota(&world, 1));
+        world.runtime.block_on(other.start_valid(charge(10), None));
+        world.runtime.block_on(own.start_valid(Operation::Decide { key: "ada".as_key(), cost: 15, take }, None));
+        world.runtime.block_on(other.start_valid(charge(10), None));
+        world.runtime.block_on(own.start_valid(peek(), None));
+        assert!(!is_allowed_without_store(&world, &own));
+    }
 }

@@ -54,6 +54,11 @@ impl CachedDenial {
         now_ms.checked_sub(self.sent_ms).is_some_and(|age_ms| Some(age_ms) < self.decision.retry_after_ms)
     }
 
+    /// Returns whether this denial still saves round trips, and a newer one shows no fewer permits.
+    pub(super) fn covers(&self, newer: &Decision, now_ms: u64) -> bool {
+        self.is_repeatable && self.is_valid_at(now_ms) && self.decision.remaining <= newer.remaining
+    }
+
     /// Returns whether a later read has found enough permits for the denied cost.
     ///
     /// If the read has found more permits than the denial predicts, the denial takes that count and is no longer repeated.

@@ -60,15 +60,6 @@ impl Observation<'_> {
                 {
                     entry.denial = None;
                 }
-                // The denial of a check can be repeated, so that of a peek does not replace it.
-                if may_cache
-                    && let Operation::Decide { take: false, .. } = self.operation
-                    && let Some(decision) = self.decision()
-                    && decision.kind == Kind::Denied
-                    && !entry.denial.as_ref().is_some_and(|denial| denial.is_valid_at(self.now_ms))
-                {
-                    entry.denial = Some(CachedDenial::new(decision, ticket, false, self.clock, self.now_ms));
-                }
             }
             (Operation::Refund { .. } | Operation::Release { .. }, Some(_)) => {
                 entry.denial = None;
@@ -78,6 +69,27 @@ impl Observation<'_> {
             // A charge or a block changes the key, and a write without a reply may have done so. The denial can no longer
             // be repeated, but stays cached for the local fallback.
             _ => entry.note_taken(sequence),
+        }
+        if may_cache && let Some(decision) = self.denial_for_fallback() {
+            let is_redundant = entry.denial.as_ref().is_some_and(|denial| denial.covers(&decision, self.now_ms));
+            if !is_redundant {
+                entry.denial = Some(CachedDenial::new(&decision, ticket, false, self.clock, self.now_ms));
+            }
+        }
+    }
+
+    /// Returns the denial of a peek, or the one that a check would get after a charge that has used the last permit.
+    fn denial_for_fallback(&self) -> Option<Decision> {
+        let decision = *self.decision()?;
+        match self.operation {
+            Operation::Decide { take: false, .. } if decision.kind == Kind::Denied => Some(decision),
+            Operation::Charge { .. } if decision.is_allowed() && decision.remaining == 0 => Some(Decision {
+                kind: Kind::Denied,
+                cost: 1,
+                retry_after_ms: Some(decision.reset_after_ms),
+                ..decision
+            }),
+            _ => None,
         }
     }
 
