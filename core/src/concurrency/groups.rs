@@ -54,9 +54,14 @@ impl<C> Group<C> {
         }
     }
 
+    /// Returns whether the group has a renewer, and its event loop has not stopped.
+    fn is_working(&self, steady_ms: u64) -> bool {
+        self.waker.is_some() && steady_ms < self.timer_ms + STALL_MS
+    }
+
     /// Returns whether another renewer works on this group.
     fn has_other_renewer(&self, poll: RenewerPoll) -> bool {
-        self.loop_id != poll.loop_id && self.waker.is_some() && poll.steady_ms < self.timer_ms + STALL_MS
+        self.loop_id != poll.loop_id && self.is_working(poll.steady_ms)
     }
 
     fn next_due_ms(&self) -> Option<u64> {
@@ -90,9 +95,13 @@ impl<C> Groups<C> {
         self.0.iter().filter(|group| !group.lingers && group.claims.is_empty()).filter_map(|group| group.waker.as_ref())
     }
 
-    /// Returns whether any other renewer is working.
-    pub(super) fn has_other_renewer(&self, poll: RenewerPoll) -> bool {
-        self.0.iter().any(|group| group.has_other_renewer(poll))
+    pub(super) fn has_working_renewer(&self, steady_ms: u64) -> bool {
+        self.0.iter().any(|group| group.is_working(steady_ms))
+    }
+
+    /// Returns whether another renewer holds a lease. One without may be on an event loop that has just stopped.
+    pub(super) fn has_successor(&self, poll: RenewerPoll) -> bool {
+        self.0.iter().any(|group| group.has_other_renewer(poll) && !group.claims.is_empty())
     }
 
     /// Returns whether no group before the renewer's own has a working renewer.

@@ -71,7 +71,10 @@ impl Releaser {
 
     /// Resends releases after a reply of the store, if neither the store nor a renewer has a timer for them.
     pub(super) fn resend_without_timer(&self) {
-        if self.store.has_timers() || self.schedule.releases.is_empty() || self.schedule.is_running() {
+        if self.store.has_timers() || self.schedule.releases.is_empty() {
+            return;
+        }
+        if self.schedule.has_working_renewer(self.store.steady_ms()) {
             return;
         }
         for sent in send_round(&self.store, &self.schedule, PER_REPLY, PER_REPLY) {

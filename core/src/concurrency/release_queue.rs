@@ -83,10 +83,15 @@ impl Releases {
         self.0.lock().entries.is_empty()
     }
 
-    /// Returns whether the release of a lease of this event loop is waiting for its reply.
-    pub(super) fn has_in_flight(&self, loop_id: u64, now_ms: u64) -> bool {
-        let is_in_flight = |entry: &Entry| matches!(entry.state, Delivery::InFlight { until_ms } if now_ms < until_ms);
-        self.0.lock().entries.values().any(|entry| entry.release.loop_id == loop_id && is_in_flight(entry))
+    /// Returns whether a release keeps the renewer of an event loop from ending.
+    ///
+    /// One that is in flight needs the renewer of its own loop, in case it fails. Any other has to be resent, so it needs
+    /// this renewer unless that `has_successor`.
+    pub(super) fn need_renewer(&self, loop_id: u64, has_successor: bool, now_ms: u64) -> bool {
+        self.0.lock().entries.values().any(|entry| match entry.state {
+            Delivery::InFlight { until_ms } if now_ms < until_ms => entry.release.loop_id == loop_id,
+            _ => !has_successor,
+        })
     }
 
     /// Queues a release. Returns whether the caller has to start or wake a resender.

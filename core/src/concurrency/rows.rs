@@ -14,7 +14,7 @@ use hashbrown::HashTable;
 pub(super) enum Bound {
     Limit(u32),
     /// No store has decided, so the call must also leave the waiters before it their places, and be within the cap on keys.
-    RenewerPoll {
+    InTurn {
         limit: u32,
         arrival: u64,
         max_keys: u64,
@@ -106,13 +106,13 @@ impl Rows {
     /// Records a lease if it fits, and returns its row and the key's leases.
     pub(super) fn add(&self, key: KeyRef<'_>, bound: Bound) -> Result<(RowId, u32), Kind> {
         self.write(key, |row, totals| match bound {
-            Bound::Limit(limit) | Bound::RenewerPoll { limit, .. } if row.held >= limit => Err(Kind::Denied),
-            Bound::RenewerPoll { limit, arrival, .. }
+            Bound::Limit(limit) | Bound::InTurn { limit, .. } if row.held >= limit => Err(Kind::Denied),
+            Bound::InTurn { limit, arrival, .. }
                 if row.line(limit).is_some_and(|line| !line.leaves_place(arrival, limit - row.held)) =>
             {
                 Err(Kind::Denied)
             }
-            Bound::RenewerPoll { max_keys, .. } if row.held == 0 && totals.keys >= max_keys => Err(Kind::Saturated),
+            Bound::InTurn { max_keys, .. } if row.held == 0 && totals.keys >= max_keys => Err(Kind::Saturated),
             _ => {
                 totals.keys += u64::from(row.held == 0);
                 row.held += 1;

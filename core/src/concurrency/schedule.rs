@@ -110,6 +110,11 @@ impl Schedule {
         self.groups.lock().wakers().next().is_some()
     }
 
+    /// Like `is_running`, but a renewer whose event loop has stopped does not count.
+    pub(super) fn has_working_renewer(&self, steady_ms: u64) -> bool {
+        self.groups.lock().has_working_renewer(steady_ms)
+    }
+
     pub(super) fn wake(&self) {
         let wakers: Vec<_> = self.groups.lock().wakers().cloned().collect();
         for waker in wakers {

@@ -112,7 +112,7 @@ impl View {
 
     /// Returns the bound for a call that no store has decided.
     pub(super) fn turn(&self, arrival: u64) -> Bound {
-        Bound::RenewerPoll { limit: self.limit, arrival, max_keys: self.store().wide.settings().max_identities }
+        Bound::InTurn { limit: self.limit, arrival, max_keys: self.store().wide.settings().max_identities }
     }
 
     fn fall_back(&self, key: KeyRef<'_>, arrival: u64, failure: &Failure) -> Acquired {

@@ -175,3 +175,26 @@ fn a_failed_release_is_handed_over_and_the_last_renewer_stays_to_resend_it() {
     jobs.confirm(&mut first);
     assert!(jobs.acquire("bob").is_some());
 }
+
+#[test]
+fn a_failed_release_is_not_handed_to_a_renewer_without_leases() {
+    let mut jobs = Jobs::new(8);
+    let (_stopped, mut second) = (jobs.hold("ada", 1).unwrap(), jobs.hold("bob", 2).unwrap());
+    for _ in 0..2 {
+        let mut release = jobs.release();
+        jobs.fail(&mut release);
+    }
+    assert!(!has_ended(&mut second));
+}
+
+#[test]
+fn a_reply_resends_the_releases_of_a_stopped_event_loop() {
+    let mut jobs = Jobs::new(8);
+    let _stopped = jobs.hold("ada", 1).unwrap();
+    let mut release = jobs.release();
+    jobs.fail(&mut release);
+    jobs.process.database.advance(10_000);
+    assert!(jobs.acquire("ada").is_none());
+    jobs.process.drain();
+    assert!(jobs.acquire("ada").is_some());
+}
