@@ -146,7 +146,7 @@ class EnvironRequest(Request):
     def has_content_type(self) -> bool:
         # wsgiref, and so Django's `runserver`, reports this type for a request without one.
         # Before Python 3.15, a version follows its name.
-        is_wsgiref = self._environ.get("SERVER_SOFTWARE", "").startswith(("WSGIServer/", "WSGIServer "))
+        is_wsgiref = self._environ.get("SERVER_SOFTWARE", "").partition("/")[0] == "WSGIServer"
         if is_wsgiref and self.lines(CONTENT_TYPE) == [b"text/plain"]:
             return False
         return self.has(CONTENT_TYPE)

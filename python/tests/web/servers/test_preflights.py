@@ -3,7 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from http.client import HTTPConnection
-from wsgiref.simple_server import ServerHandler, demo_app, make_server
+from wsgiref.simple_server import WSGIRequestHandler, demo_app, make_server
 
 import pytest
 
@@ -14,10 +14,10 @@ from ratelimit.web import RateLimit
     ("headers", "status"),
     [({}, 200), ({"cookie": "a=b"}, 429), ({"content-type": "text/plain", "content-length": "1"}, 429)],
 )
-# This Python's name for the server, and that of Python 3.15, which has no version.
-@pytest.mark.parametrize("software", [ServerHandler.server_software, "WSGIServer CPython/3.15.1"])
+# The server's name before Python 3.15, and since.
+@pytest.mark.parametrize("software", ["WSGIServer/0.2", "WSGIServer"])
 def test_only_a_real_preflight_is_free(headers, status, software, monkeypatch):
-    monkeypatch.setattr(ServerHandler, "server_software", software)
+    monkeypatch.setattr(WSGIRequestHandler, "server_version", software)
     cors = {"origin": "https://app.example", "access-control-request-method": "POST"}
     with make_server("127.0.0.1", 0, RateLimit("0/day").wsgi(demo_app)) as server, ThreadPoolExecutor() as pool:
         pool.submit(server.handle_request)
