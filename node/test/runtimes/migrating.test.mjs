@@ -83,9 +83,21 @@ async function assertTenSearchesEach(load) {
 }
 
 section("Coming from express-rate-limit", BOTH, async (load, context) => {
-  const app = await served(context, createServer(await load("app")));
+  const [express, ipKeyGenerator] = await load("[app, ipKeyGenerator]", (code) =>
+    code.replace("{ rateLimit }", "{ ipKeyGenerator, rateLimit }"),
+  );
+  express.set("trust proxy", 1);
+  const app = await served(context, createServer(express));
   await assertLimit(app, "/", 50);
   assert.equal((await app.ask("/")).body, '{"error":"slow down"}');
+
+  const from = (address) => ({ headers: [["x-forwarded-for", address]] });
+  await assertLimit(app, "/", 50, from("2001:db8:0:1::1"));
+  assert.equal((await app.ask("/", from("2001:db8:0:2::1"))).status, 429, "the same /56");
+  assert.equal((await app.ask("/", from("2001:db8:0:100::1"))).status, 200, "another /56");
+  const { handle: limit } = express.router.stack.find(({ handle }) => "resetKey" in handle);
+  await limit.resetKey(ipKeyGenerator("2001:db8:0:1::1"));
+  await assertLimit(app, "/", 50, from("2001:db8:0:1::1"));
 });
 
 section("Coming from the Fastify plugin", BOTH, async (load, context) => {

@@ -10,6 +10,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import fastapi
 import pytest
 from django.core.cache import cache
 from django.http import HttpResponse
@@ -44,6 +45,25 @@ def test_slowapi(fence: str) -> None:
     for url in ("/a", "/b"):
         app.get(url)(lambda: "")
     assert [passed(app, url, times=101) for url in ("/", "/a", "/b")] == [5, 100, 100]
+
+
+@pytest.mark.parametrize(("options", "checked"), [({}, 30), ({"roll_back": False}, 20)])
+def test_after_slowapi_only_a_limit_without_rollback_counts_guesses(options: dict[str, bool], checked: int) -> None:
+    page = run("Coming from slowapi")
+    unique = uuid.uuid4().hex
+    tokens = []
+
+    def identify(request: fastapi.Request) -> None:
+        tokens.append(request.headers["x-token"])
+        request.state.user = "ada" if tokens[-1] == "right" else "guest"
+
+    address = page["limits"].limit("sliding 20/day", name=f"address-{unique}", override_defaults=True, **options)
+    user = page["limits"].limit("sliding 5/day", name=f"user-{unique}", key=lambda request: request.state.user)
+    app = page["service"]
+    app.get("/articles", dependencies=[address.fastapi(), fastapi.Depends(identify), user.fastapi()])(lambda: "")
+    assert passed(app, "/articles", times=30, lines=[("x-token", b"wrong")]) == 5
+    assert len(tokens) == checked
+    assert call(app, "/articles", peer="192.0.2.2", lines=[("x-token", b"right")]).status == 200
 
 
 @before_and_after

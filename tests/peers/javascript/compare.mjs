@@ -17,7 +17,8 @@ Date.now = () => nowMs;
 // A warning excuses no difference.
 onWarning(() => {});
 
-function pause(length) {
+/** Moves the clocks of both libraries. */
+export function pause(length) {
   const laterMs = afterPause(nowMs, length);
   clock.advance(laterMs - nowMs);
   nowMs = laterMs;

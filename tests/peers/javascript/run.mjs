@@ -45,6 +45,7 @@ const seeds = values.seeds === undefined ? undefined : integer("seeds", values.s
 
 installPackage();
 const { compare, scenarioOf, shrink } = await import("./compare.mjs");
+const { comparePort, PORTS } = await import("./ports.mjs");
 
 let passed = 0;
 let failed = 0;
@@ -72,6 +73,17 @@ for (const name of names) {
   if (count >= 10 && denials === 0) throw new Error(`${name} denied nothing, so the comparison proves nothing`);
   passed += count - differing;
   failed += differing;
+}
+for (const name of names) {
+  let agreeing = 0;
+  for (const port of PORTS[name]) {
+    const difference = await comparePort(port);
+    if (difference === undefined) agreeing += 1;
+    else console.log(`FAILED ${name}, ${port.name}: ${difference}`);
+  }
+  console.log(`${name}: ${agreeing} of ${PORTS[name].length} ports of the guide agree`);
+  passed += agreeing;
+  failed += PORTS[name].length - agreeing;
 }
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = failed > 0 ? 1 : 0;

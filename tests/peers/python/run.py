@@ -8,6 +8,7 @@ import sys
 from concurrent.futures import ProcessPoolExecutor
 
 import generate
+import ports
 from compare import compare, shrink
 from description import show
 
@@ -16,6 +17,7 @@ PEERS = {
     "slowapi": ("fastapi_sites", generate.for_slowapi),
     "django-ratelimit": ("django_sites", generate.for_django_ratelimit),
 }
+PORTS = {"flask-limiter": "flask_ports", "slowapi": "fastapi_ports", "django-ratelimit": "django_ports"}
 BATCH = 10
 """The seeds per process. The frameworks' caches keep earlier applications alive, which slows later ones down."""
 MAX_SHRUNK = 3
@@ -54,6 +56,13 @@ def count_failures(peer: str, seeds: range) -> int:
     return failed
 
 
+def run_ports(peer: str) -> tuple[int, int]:
+    """Returns the numbers of the guide's ports for a peer, and of those that fail."""
+    logging.disable()
+    applications = importlib.import_module(PORTS[peer]).PORTS
+    return len(applications), ports.count_failures(peer, applications)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("peers", nargs="*", metavar="PEER", help=f"{', '.join(PEERS)} (default: all)")
@@ -68,8 +77,14 @@ def main() -> int:
         parser.error(f"--seeds is {arguments.seeds}, must be at least 1")
 
     seeds = range(arguments.first, arguments.first + arguments.seeds)
+    total = len(peers) * len(seeds)
     failed = sum(count_failures(peer, seeds) for peer in peers)
-    print(f"{len(peers) * len(seeds) - failed} passed, {failed} failed")
+    for peer in peers:
+        with ProcessPoolExecutor(1) as process:
+            count, failures = process.submit(run_ports, peer).result()
+        total += count
+        failed += failures
+    print(f"{total - failed} passed, {failed} failed")
     return 1 if failed else 0
 
 
