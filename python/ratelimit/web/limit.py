@@ -138,7 +138,8 @@ class RateLimit(Attachable):
 
             The exceptions are statuses that the default's `refund_if` selects, routes with `@exempt`, requests that the
             `skip` of either limit selects, and CORS preflights. Authentication that rejects with 200 or 5xx needs an
-            earlier limit, or `overridable=False` on the default.
+            earlier limit, or `overridable=False` on the default. So does authentication in FastAPI whose exception
+            becomes a 401 only in a handler for `Exception`, or in a middleware outside the limit's.
         overridable (bool): Whether a route's `override_defaults` replaces this limit. `@exempt` always does. Defaults
             to True.
         store (str | Cluster | RedisThrough | SwapStore | Callable): The store that shares the counters between

@@ -22,6 +22,7 @@ from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.middleware.exceptions import ExceptionMiddleware
 from starlette.routing import Route
+from starlette.testclient import TestClient
 
 from ratelimit import Concurrency
 from ratelimit.web import Limits, RateLimit, RateLimitMiddleware, exempt
@@ -190,6 +191,31 @@ def test_exempt_lifts_the_lockout_and_keeps_the_own_limit(make):
 
 def test_a_default_that_is_not_overridable_counts_any_status(make):
     assert passed(make(RateLimit("sliding 3/hour", overridable=False)), "/a", lines=[("x-status", b"200")]) == 3
+
+
+@pytest.mark.parametrize("responder", ["handler", "middleware"])
+@pytest.mark.parametrize(("overridable", "checked"), [(True, 8), (False, 3)])
+def test_a_401_from_outside_the_middleware_counts_only_if_not_overridable(responder, overridable, checked):
+    def authenticate(request: fastapi.Request):
+        if "x-token" not in request.headers:
+            raise Broken
+
+    def reject(request, error):
+        return fastapi.Response(status_code=401)
+
+    own = RateLimit("sliding 6/hour", name="own", override_defaults=True)
+    app = fastapi.FastAPI()
+    app.get("/a", dependencies=[fastapi.Depends(authenticate), own.fastapi()])(lambda: "")
+    app.add_middleware(RateLimitMiddleware, limit=RateLimit("sliding 3/hour", overridable=overridable))
+    if responder == "handler":
+        app.add_exception_handler(Exception, reject)
+    else:
+        app.add_middleware(ExceptionMiddleware, handlers={Broken: reject})
+
+    # Starlette raises the exception again after a handler for `Exception` has responded.
+    client = TestClient(app, raise_server_exceptions=False)
+    assert [client.get("/a").status_code for _ in range(8)] == [401] * checked + [429] * (8 - checked)
+    assert call(app, "/a", peer="192.0.2.2", lines=TOKEN).status == 200
 
 
 @pytest.mark.parametrize("per_route", [False, True])
