@@ -217,7 +217,7 @@ REST = {
         needs="cargo cc",
         follows="check-platforms test-command",
     ),
-    "test-java": over_c('"$PYTHON" bindings/java/test_java.py', "javac maven redis-server postgresql"),
+    "test-java": over_c('"$PYTHON" bindings/java/test_java.py', "javac maven redis-server postgresql", wants="jdk21"),
     "test-go": over_c('"$PYTHON" bindings/go/test_go.py', "go pkg-config redis-server postgresql", linux_only=False),
     "test-web-languages": over_c(
         f'WEB_PREFIX="$RATELIMIT_PREFIX" {WEB_TABLE} {" ".join(OVER_C)}', "go pkg-config javac maven"

@@ -54,6 +54,7 @@ NODE_WITH_SQLITE = " || ".join(
     f'"{node}" --require node:sqlite --print process.execPath' for node in ("node", UNPACKED / "node-sqlite/bin/node")
 )
 NEWEST_PYTHON = UNPACKED / "newest-python/bin/python"
+JDK_21 = UNPACKED / "jdk21"
 HAS_POSTGRES = "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb"
 SANITIZES = "echo 'int main(void) { return 0; }' | clang -fsanitize=address,undefined -x c - -o /dev/null"
 CONDA_CREATE = "micromamba create --quiet --yes --override-channels --channel conda-forge"
@@ -71,7 +72,10 @@ TOOLS = {
     "faketime": Tool("libfaketime", probe="ls /usr/lib/*/faketime/libfaketimeMT.so.1"),
     "gcc-arm64": Tool("gcc-aarch64-linux-gnu libc6-dev-arm64-cross", probe="command -v aarch64-linux-gnu-gcc"),
     "go": Tool("golang-go", "go"),
-    "javac": Tool("default-jdk-headless", "openjdk"),
+    # jdk21 is on the PATH too, but Maven uses the system's JDK.
+    "javac": Tool("default-jdk-headless", "openjdk", f'command -v javac | grep -vF "{JDK_21}"'),
+    # Not a later version: from 24 on, `synchronized` does not pin a virtual thread.
+    "jdk21": Tool(probe=f'ls "{JDK_21}/bin/java"', conda="openjdk=21", advice="micromamba, to install JDK 21"),
     "locales": Tool("locales", probe="ls /usr/share/i18n/locales/tr_TR"),
     # nginx's module needs OpenResty's LuaJIT, which is luajit2 in Debian 12 and luajit in Debian 13.
     "luajit": with_libraries("luajit -v && nginx -v", "luajit2|luajit lua-cjson nginx libnginx-mod-http-lua"),

@@ -18,6 +18,7 @@ BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 LOCAL = TARGET / "java" / "repository"
 VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
 JAR = LOCAL / f"ratelimit/ratelimit/{VERSION}/ratelimit-{VERSION}.jar"
+JAVA_21 = TARGET / "tools/jdk21/bin/java"
 FENCE = re.compile(r"^```java\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 # Debian's packages are a repository for Maven. Without them Maven uses its own settings.
@@ -128,6 +129,15 @@ class JavaLibrary(unittest.TestCase):
             assert url, "PostgreSQL did not start"
             output = maven(f"-Dlibrary.folder={BUILT}", f"-Dtest.postgres={url}", "install")
         print(re.findall(r"Tests run: .*", output)[-1])
+
+    @unittest.skipUnless(JAVA_21.exists(), "needs JDK 21: make tools FOR=test-java")
+    def test_virtual_threads_are_not_pinned_on_jdk_21(self) -> None:
+        one_carrier = "-Djdk.virtualThreadScheduler.parallelism=1 -Djdk.virtualThreadScheduler.maxPoolSize=1"
+        options = [f"-Djvm={JAVA_21}", f"-DargLine={one_carrier}", "-Dtest=VirtualThreads*Test"]
+        output = maven(f"-Dlibrary.folder={BUILT}", *options, "surefire:test")
+        summary = re.findall(r"Tests run: .*", output)[-1]
+        self.assertRegex(summary, r"Tests run: [1-9].* Skipped: 0")
+        print(f"JDK 21: {summary}")
 
     def test_every_released_member_has_its_signature(self) -> None:
         released = "".join(file.read_text() for file in ROOT.glob("tests/released/java/*.txt"))

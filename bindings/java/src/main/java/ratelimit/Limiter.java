@@ -5,7 +5,6 @@ import java.time.Clock;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.stream.IntStream;
 
 /**
  * A rate limiter that grants each key a limited number of permits. It is thread-safe: create it once, at startup, and
@@ -21,6 +20,9 @@ import java.util.stream.IntStream;
  *
  * Methods throw a {@link RateLimitException} for an invalid argument, and a {@link LimiterClosedException} after
  * {@link #close}. A denied request is a {@link Decision}, not an exception.
+ *
+ * <p>A virtual thread releases its carrier while it waits for a network store. On any thread, only {@link #consume}
+ * reacts to an interrupt: other calls complete, and the thread keeps its interrupt status.
  */
 public final class Limiter implements AutoCloseable {
     private final List<Policy> policies;
@@ -100,7 +102,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Takes {@code cost} permits of the key, or none if there are not enough. */
     public Decision check(Key key, long cost) {
-        return open().decide(Library::ratelimit_check, key, cost, now());
+        return open().check(key, cost, now());
     }
 
     /** Takes one permit of the key if one is available, and returns whether it did. */
@@ -110,17 +112,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Checks each key in order, at the same cost. One native call serves all keys, so it is faster than a loop. */
     public List<Decision> checkMany(List<Key> keys, long cost) {
-        NativeLimiter used = open();
-        long nowMs = now();
-        Scratch scratch = Scratch.begin();
-        long written = Key.writeAll(scratch, keys);
-        long decisions = scratch.result((long) Decision.SIZE * keys.size());
-        int status = Library.ratelimit_check_many(used.address, written, keys.size(), cost, nowMs, decisions);
-        Reference.reachabilityFence(used);
-        RateLimitException.check(status, cost, nowMs);
-        return IntStream.range(0, keys.size())
-                .mapToObj(index -> scratch.getDecision(index * Decision.SIZE))
-                .toList();
+        return open().checkMany(keys, cost, now());
     }
 
     /** Returns the decision that a check would make for {@code cost} permits, without taking any. */
@@ -140,14 +132,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Returns the largest cost that a check of the key would allow now. */
     public long remaining(Key key) {
-        NativeLimiter used = open();
-        long nowMs = now();
-        Scratch scratch = Scratch.begin();
-        long written = key.write(scratch);
-        int status = Library.ratelimit_remaining(used.address, written, nowMs, scratch.result(4));
-        Reference.reachabilityFence(used);
-        RateLimitException.check(status, nowMs);
-        return Integer.toUnsignedLong(scratch.getInt(0));
+        return open().remaining(key, now());
     }
 
     /**
@@ -288,13 +273,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Forgets a key: its next request starts with the full limit. Returns whether the key was stored. */
     public boolean reset(Key key) {
-        NativeLimiter used = open();
-        Scratch scratch = Scratch.begin();
-        long written = key.write(scratch);
-        int status = Library.ratelimit_reset(used.address, written, scratch.result(1));
-        Reference.reachabilityFence(used);
-        RateLimitException.check(status);
-        return scratch.getByte(0) != 0;
+        return open().reset(key);
     }
 
     /** Removes all idle keys and returns how many. Calling it is optional: checks sweep incrementally. */
@@ -345,10 +324,7 @@ public final class Limiter implements AutoCloseable {
      * @throws RateLimitException after the timeout, with the store and the cause in its message
      */
     public void ready(Duration timeout) {
-        NativeLimiter used = open();
-        int status = Library.ratelimit_ready(used.address, Wait.milliseconds(timeout));
-        Reference.reachabilityFence(used);
-        RateLimitException.check(status);
+        open().ready(Wait.milliseconds(timeout));
     }
 
     /**
@@ -363,10 +339,7 @@ public final class Limiter implements AutoCloseable {
 
     /** Forgets all keys. */
     public void clear() {
-        NativeLimiter used = open();
-        int status = Library.ratelimit_clear(used.address);
-        Reference.reachabilityFence(used);
-        RateLimitException.check(status);
+        open().clear();
     }
 
     /**

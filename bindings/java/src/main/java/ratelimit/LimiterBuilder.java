@@ -8,6 +8,7 @@ import java.time.Clock;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Objects;
 import java.util.function.Consumer;
 import java.util.stream.LongStream;
@@ -23,6 +24,9 @@ public final class LimiterBuilder {
     Clock clock;
     private String folder;
     private String storeUrl;
+    /** The value of the option "store". */
+    private String storeOption;
+
     private String name;
     private OnStoreError onStoreError = OnStoreError.ALLOW;
     private long deadlineMs;
@@ -66,6 +70,9 @@ public final class LimiterBuilder {
     public LimiterBuilder option(String name, String value) {
         Objects.requireNonNull(value, () -> name + " is null, must be a string; is an environment variable unset?");
         options.addAll(List.of(Scratch.utf8(name), Scratch.utf8(value)));
+        if (name.equals("store")) {
+            storeOption = value;
+        }
         return this;
     }
 
@@ -147,6 +154,19 @@ public final class LimiterBuilder {
      */
     public Limiter build() {
         return new Limiter(this);
+    }
+
+    /** Returns whether the counters are on a server or in a cluster. */
+    boolean hasNetworkStore() {
+        return isNetworkUrl(storeUrl) || isNetworkUrl(storeOption);
+    }
+
+    private static boolean isNetworkUrl(String url) {
+        if (url == null) {
+            return false;
+        }
+        String lowercase = url.toLowerCase(Locale.ROOT);
+        return !lowercase.startsWith("memory://") && !lowercase.startsWith("file://");
     }
 
     /** Returns the native callbacks: the one for warnings, and the clock if there is one. */

@@ -62,6 +62,15 @@ public final class Limiters {
         // If the limiters do not agree on the time, the library reads the clock of each.
         long[] times = requests.stream().mapToLong(request -> request.limiter().now()).distinct().toArray();
         long nowMs = times.length == 1 ? times[0] : Library.NOW;
+        for (NativeLimiter limiter : limiters) {
+            if (limiter.wouldPin()) {
+                return BlockingCalls.run(() -> checkAt(nowMs));
+            }
+        }
+        return checkAt(nowMs);
+    }
+
+    private Decisions checkAt(long nowMs) {
         Scratch scratch = Scratch.begin();
         long written = write(scratch);
         long index = scratch.result(8 + (long) Decision.SIZE * costs.length);

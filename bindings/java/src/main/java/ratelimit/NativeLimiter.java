@@ -13,6 +13,7 @@ final class NativeLimiter {
 
     final long address;
     private final List<Callback> functions;
+    private final boolean hasNetworkStore;
 
     /** Frees a limiter, and keeps its callbacks reachable until then. */
     private record Free(long address, List<Callback> functions) implements Runnable {
@@ -28,15 +29,16 @@ final class NativeLimiter {
         int call(long limiter, long key, long argument, long nowMs, long result);
     }
 
-    private NativeLimiter(long address, List<Callback> functions) {
+    private NativeLimiter(long address, List<Callback> functions, boolean hasNetworkStore) {
         this.address = address;
         this.functions = functions;
+        this.hasNetworkStore = hasNetworkStore;
         CLEANER.register(this, new Free(address, functions));
     }
 
     static NativeLimiter of(LimiterBuilder settings) {
         List<Callback> functions = settings.functions();
-        return new NativeLimiter(settings.make(functions), functions);
+        return new NativeLimiter(settings.make(functions), functions, settings.hasNetworkStore());
     }
 
     NativeLimiter view(List<Policy> policies) {
@@ -48,10 +50,44 @@ final class NativeLimiter {
             LongStream numbers = policies.stream().map(Policy::numbers).flatMapToLong(LongStream::of);
             throw RateLimitException.last(status, numbers.toArray());
         }
-        return new NativeLimiter(scratch.getLong(0), functions);
+        return new NativeLimiter(scratch.getLong(0), functions, hasNetworkStore);
+    }
+
+    /**
+     * Returns whether a blocking C function would pin a virtual thread to its carrier for a round trip. The thread must
+     * then wait in Java. A method that hands itself to {@link BlockingCalls} gets false there.
+     */
+    boolean wouldPin() {
+        return hasNetworkStore && VirtualThreads.isCurrent();
+    }
+
+    Decision check(Key key, long cost, long nowMs) {
+        // The asynchronous function takes no time.
+        if (wouldPin() && nowMs == Library.NOW) {
+            return Wait.uninterruptibly(Wait.startInternal(Wait.forCheck(this, key, cost)));
+        }
+        return decide(Library::ratelimit_check, key, cost, nowMs);
+    }
+
+    List<Decision> checkMany(List<Key> keys, long cost, long nowMs) {
+        if (wouldPin()) {
+            return BlockingCalls.run(() -> checkMany(keys, cost, nowMs));
+        }
+        Scratch scratch = Scratch.begin();
+        long written = Key.writeAll(scratch, keys);
+        long decisions = scratch.result((long) Decision.SIZE * keys.size());
+        int status = Library.ratelimit_check_many(address, written, keys.size(), cost, nowMs, decisions);
+        Reference.reachabilityFence(this);
+        RateLimitException.check(status, cost, nowMs);
+        return IntStream.range(0, keys.size())
+                .mapToObj(index -> scratch.getDecision(index * Decision.SIZE))
+                .toList();
     }
 
     Decision decide(OnKey function, Key key, long number, long nowMs) {
+        if (wouldPin()) {
+            return BlockingCalls.run(() -> decide(function, key, number, nowMs));
+        }
         Scratch scratch = Scratch.begin();
         int status = function.call(address, key.write(scratch), number, nowMs, scratch.result(Decision.SIZE));
         Reference.reachabilityFence(this);
@@ -60,6 +96,9 @@ final class NativeLimiter {
     }
 
     long release(OnKey function, Key key, Decision decision, long nowMs) {
+        if (wouldPin()) {
+            return BlockingCalls.run(() -> release(function, key, decision, nowMs));
+        }
         Scratch scratch = Scratch.begin();
         int status = function.call(address, key.write(scratch), decision.write(scratch), nowMs, scratch.result(4));
         Reference.reachabilityFence(this);
@@ -77,6 +116,9 @@ final class NativeLimiter {
     }
 
     long settle(Key key, Decision decision, long cost, long nowMs) {
+        if (wouldPin()) {
+            return BlockingCalls.run(() -> settle(key, decision, cost, nowMs));
+        }
         Scratch scratch = Scratch.begin();
         int status = Library.ratelimit_settle(
                 address, key.write(scratch), decision.write(scratch), cost, nowMs, scratch.result(8));
@@ -86,6 +128,9 @@ final class NativeLimiter {
     }
 
     List<Usage> usage(Key key, long nowMs) {
+        if (wouldPin()) {
+            return BlockingCalls.run(() -> usage(key, nowMs));
+        }
         Scratch scratch = Scratch.begin();
         long written = key.write(scratch);
         long count = scratch.result(8 + Policy.MAX_COUNT * Usage.SIZE);
@@ -95,6 +140,48 @@ final class NativeLimiter {
         return IntStream.range(0, (int) scratch.getLong(0))
                 .mapToObj(index -> Usage.read(scratch, 8 + index * Usage.SIZE))
                 .toList();
+    }
+
+    long remaining(Key key, long nowMs) {
+        if (wouldPin()) {
+            return BlockingCalls.run(() -> remaining(key, nowMs));
+        }
+        Scratch scratch = Scratch.begin();
+        int status = Library.ratelimit_remaining(address, key.write(scratch), nowMs, scratch.result(4));
+        Reference.reachabilityFence(this);
+        RateLimitException.check(status, nowMs);
+        return Integer.toUnsignedLong(scratch.getInt(0));
+    }
+
+    boolean reset(Key key) {
+        if (wouldPin()) {
+            return BlockingCalls.run(() -> reset(key));
+        }
+        Scratch scratch = Scratch.begin();
+        int status = Library.ratelimit_reset(address, key.write(scratch), scratch.result(1));
+        Reference.reachabilityFence(this);
+        RateLimitException.check(status);
+        return scratch.getByte(0) != 0;
+    }
+
+    void ready(long timeoutMs) {
+        if (wouldPin()) {
+            BlockingCalls.execute(() -> ready(timeoutMs));
+            return;
+        }
+        int status = Library.ratelimit_ready(address, timeoutMs);
+        Reference.reachabilityFence(this);
+        RateLimitException.check(status);
+    }
+
+    void clear() {
+        if (wouldPin()) {
+            BlockingCalls.execute(this::clear);
+            return;
+        }
+        int status = Library.ratelimit_clear(address);
+        Reference.reachabilityFence(this);
+        RateLimitException.check(status);
     }
 
     byte[] save() {

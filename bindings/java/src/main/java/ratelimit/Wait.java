@@ -8,6 +8,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -15,7 +16,7 @@ import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.IntFunction;
 
-/** A wait for permits. */
+/** A wait for permits, or for a store's reply. */
 final class Wait<T> extends CompletableFuture<T> {
     private static final AtomicLong NEXT = new AtomicLong();
     /** The pending waits, by the number that the library passes to {@link #DONE}. */
@@ -54,6 +55,11 @@ final class Wait<T> extends CompletableFuture<T> {
         T from(IntFunction<Decision> decisions, int index);
     }
 
+    /** A C function that starts a refund or a rollback. */
+    interface Release {
+        int call(long limiter, long key, long decision, Library.Done done, long context, long ticket);
+    }
+
     /** What to wait for. Its limiters are not freed while something waits for them. */
     record Request<T>(List<NativeLimiter> limiters, long[] costs, Start start, Read<T> read) {}
 
@@ -77,6 +83,22 @@ final class Wait<T> extends CompletableFuture<T> {
         return new Request<>(List.of(limiter), new long[] {cost}, start, (decisions, index) -> decisions.apply(0));
     }
 
+    static Request<Decision> forCheck(NativeLimiter limiter, Key key, long cost) {
+        Start start = (scratch, context) -> {
+            long written = key.write(scratch);
+            long ticket = scratch.result(DECISIONS + Decision.SIZE);
+            return Library.ratelimit_check_or_start(
+                    limiter.address, written, cost, DONE, context, ticket + DECISIONS, ticket);
+        };
+        return new Request<>(List.of(limiter), new long[] {cost}, start, (decisions, index) -> decisions.apply(0));
+    }
+
+    static Request<Void> forRelease(Release function, NativeLimiter limiter, Key key, Decision decision) {
+        Start start = (scratch, context) -> function.call(
+                limiter.address, key.write(scratch), decision.write(scratch), DONE, context, scratch.result(DECISIONS));
+        return new Request<>(List.of(limiter), new long[0], start, (decisions, index) -> null);
+    }
+
     static <T> Wait<T> start(Request<T> request) {
         return new Wait<>(request, CONTINUATIONS).begin();
     }
@@ -85,7 +107,28 @@ final class Wait<T> extends CompletableFuture<T> {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        return new Wait<>(request, Runnable::run).begin().await();
+        return startInternal(request).await();
+    }
+
+    /** Starts a wait that completes on the library's callback thread, so it must get no dependent stages. */
+    static <T> Wait<T> startInternal(Request<T> request) {
+        return new Wait<>(request, Runnable::run).begin();
+    }
+
+    /** Blocks as a C function does: an interrupt cancels nothing, and the thread keeps its interrupt status. */
+    static <T> T uninterruptibly(CompletableFuture<T> result) {
+        try {
+            return result.join();
+        } catch (CompletionException failed) {
+            if (failed.getCause() instanceof Error error) {
+                throw error;
+            }
+            if (failed.getCause() instanceof RateLimitException invalid) {
+                // It was created on another thread, whose stack does not show the caller.
+                invalid.fillInStackTrace();
+            }
+            throw (RuntimeException) failed.getCause();
+        }
     }
 
     /** Converts a timeout. It is rounded up, and one in the past is 0. */

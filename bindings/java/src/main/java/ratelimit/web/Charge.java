@@ -11,7 +11,7 @@ final class Charge {
         HELD,
         /** An inner limit has denied the request. */
         ROLLED_BACK,
-        /** Nothing changes any more: the limit took no permits, or the request has ended. */
+        /** Nothing is left to release: the limit took no permits, or the request was denied or has ended. */
         CLOSED
     }
 

@@ -7,12 +7,15 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.function.Function;
 import ratelimit.AttachedLimit;
 import ratelimit.Decision;
 import ratelimit.LimitedResponse;
 
-/** Collects the decisions for one request. The outermost filter creates it, and the inner ones add to it. */
+/**
+ * Collects the decisions for one request. The outermost filter creates it, and the inner ones add to it.
+ *
+ * <p>No synchronized method may wait for a store: before Java 24, that pins a virtual thread to its carrier.
+ */
 final class Exchange {
     /** The request attribute that holds the exchange. */
     static final String NAME = "ratelimit.exchange";
@@ -57,8 +60,20 @@ final class Exchange {
     }
 
     /** Rolls back the permits of the outer limits, and returns the denial response. */
-    synchronized LimitedResponse deny(HttpServletResponse response, List<byte[]> accept) {
-        close(charge -> charge.filter.rollBack(charge) ? Charge.State.ROLLED_BACK : Charge.State.CLOSED);
+    LimitedResponse deny(HttpServletResponse response, List<byte[]> accept) {
+        for (Charge charge : closeHeld()) {
+            if (charge.filter.rollBack(charge)) {
+                markRolledBack(charge);
+            }
+        }
+        return recordDenial(response, accept);
+    }
+
+    private synchronized void markRolledBack(Charge charge) {
+        charge.state = Charge.State.ROLLED_BACK;
+    }
+
+    private synchronized LimitedResponse recordDenial(HttpServletResponse response, List<byte[]> accept) {
         denial = respond(accept);
         denial.fields().forEach((name, value) -> {
             // An earlier dispatch may have set the headers of an allowed request. Retry-After is always set now, so
@@ -71,25 +86,27 @@ final class Exchange {
     }
 
     /** Applies each filter's refundIf to the handler's response. */
-    synchronized void settle(HttpServletResponse response) {
-        close(charge -> {
-            charge.filter.refund(charge, response);
-            return Charge.State.CLOSED;
-        });
+    void settle(HttpServletResponse response, boolean awaitsStore) {
+        for (Charge charge : closeHeld()) {
+            charge.filter.refund(charge, response, awaitsStore);
+        }
     }
 
     /** Notes that the handler gave no response, so there is no refund. */
-    synchronized void fail() {
-        close(charge -> Charge.State.CLOSED);
+    void fail() {
+        closeHeld();
     }
 
-    /** Ends each charge that holds permits, in the state that the action returns. */
-    private void close(Function<Charge, Charge.State> action) {
+    /** Closes the charges that hold permits, and returns them. So only one caller can release a charge's permits. */
+    private synchronized List<Charge> closeHeld() {
+        List<Charge> held = new ArrayList<>(charges.size());
         for (Charge charge : charges) {
             if (charge.state == Charge.State.HELD) {
-                charge.state = action.apply(charge);
+                charge.state = Charge.State.CLOSED;
+                held.add(charge);
             }
         }
+        return held;
     }
 
     /**

@@ -23,6 +23,7 @@ import ratelimit.LimitedResponse;
 import ratelimit.Limiter;
 import ratelimit.LimiterClosedException;
 import ratelimit.RateLimitException;
+import ratelimit.Refund;
 import ratelimit.web.FilterBuilder.OnMissingKey;
 
 /**
@@ -95,7 +96,7 @@ public final class RateLimitFilter implements Filter {
         if (request.isAsyncStarted()) {
             request.getAsyncContext().addListener(new Settle(exchange, httpResponse));
         } else {
-            exchange.settle(httpResponse);
+            exchange.settle(httpResponse, true);
         }
     }
 
@@ -210,7 +211,7 @@ public final class RateLimitFilter implements Filter {
             return false;
         }
         try {
-            charge.view.undo(charge.key, charge.decision);
+            Refund.startUndo(charge.view, charge.key, charge.decision).await();
             return true;
         } catch (RuntimeException error) {
             warnOfFailedRefund(error);
@@ -219,10 +220,13 @@ public final class RateLimitFilter implements Filter {
     }
 
     /** Refunds if the handler's response passes refundIf. */
-    void refund(Charge charge, HttpServletResponse response) {
+    void refund(Charge charge, HttpServletResponse response, boolean awaitsStore) {
         try {
             if (options.refundIf != null && options.refundIf.test(response)) {
-                charge.view.refund(charge.key, charge.decision);
+                Refund refund = Refund.start(charge.view, charge.key, charge.decision);
+                if (awaitsStore) {
+                    refund.await();
+                }
             }
         } catch (RuntimeException error) {
             warnOfFailedRefund(error);
@@ -272,7 +276,8 @@ public final class RateLimitFilter implements Filter {
     private record Settle(Exchange exchange, HttpServletResponse response) implements AsyncListener {
         @Override
         public void onComplete(AsyncEvent event) {
-            exchange.settle(response);
+            // Tomcat holds a monitor while it calls this, so a virtual thread that waited here would be pinned.
+            exchange.settle(response, false);
         }
 
         @Override

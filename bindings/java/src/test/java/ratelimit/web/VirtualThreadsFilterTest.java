@@ -1,0 +1,146 @@
+package ratelimit.web;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static ratelimit.HeldRedis.result;
+
+import jakarta.servlet.AsyncContext;
+import jakarta.servlet.Filter;
+import jakarta.servlet.FilterRegistration;
+import jakarta.servlet.http.HttpServlet;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.nio.file.Path;
+import java.util.concurrent.Future;
+import java.util.logging.Level;
+import java.util.logging.Logger;
+import org.apache.catalina.Context;
+import org.apache.catalina.Wrapper;
+import org.apache.catalina.startup.Tomcat;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.api.io.TempDir;
+import ratelimit.HeldRedis;
+import ratelimit.Limiter;
+
+/** Runs the filter in a Tomcat whose requests are virtual threads. */
+@EnabledIfSystemProperty(named = HeldRedis.CARRIERS, matches = "1")
+class VirtualThreadsFilterTest {
+    private static final RequestKey ADA = RequestKey.by(request -> "ada");
+    private static final Logger LOGGER = Logger.getLogger("org.apache");
+
+    static {
+        LOGGER.setLevel(Level.SEVERE);
+    }
+
+    private final Tomcat tomcat = new Tomcat();
+    private HeldRedis redis;
+    private Limiter limiter;
+
+    private static final class Empty extends HttpServlet {
+        private static final long serialVersionUID = 1;
+
+        @Override
+        protected void service(HttpServletRequest request, HttpServletResponse response) {
+            if (request.getRequestURI().equals("/async")) {
+                AsyncContext later = request.startAsync();
+                later.start(later::complete);
+            }
+        }
+    }
+
+    @BeforeEach
+    void start(@TempDir Path directory) throws Exception {
+        tomcat.setBaseDir(directory.toString());
+        redis = new HeldRedis(directory);
+        limiter = HeldRedis.connected(redis.builder("sliding 5/day"));
+    }
+
+    @AfterEach
+    void stop() throws Exception {
+        redis.stop();
+        tomcat.stop();
+        tomcat.destroy();
+    }
+
+    /** Starts the server with these filters, outermost first, and sends it a request. */
+    private Future<HttpResponse<Void>> send(String path, Filter... filters) throws Exception {
+        tomcat.getConnector().setPort(0);
+        tomcat.getConnector().setProperty("address", "127.0.0.1");
+        tomcat.getConnector().getProtocolHandler().setExecutor(HeldRedis.virtualThreads());
+        Context context = tomcat.addContext("", null);
+        Wrapper servlet = Tomcat.addServlet(context, "empty", new Empty());
+        servlet.setAsyncSupported(true);
+        servlet.addMapping("/*");
+        context.addServletContainerInitializer(
+                (classes, servlets) -> {
+                    for (int i = 0; i < filters.length; i++) {
+                        FilterRegistration.Dynamic added = servlets.addFilter("filter " + i, filters[i]);
+                        added.setAsyncSupported(true);
+                        added.addMappingForUrlPatterns(null, true, "/*");
+                    }
+                },
+                null);
+        tomcat.start();
+        URI uri = URI.create("http://127.0.0.1:" + tomcat.getConnector().getLocalPort() + path);
+        HttpRequest request = HttpRequest.newBuilder(uri).build();
+        return HttpClient.newHttpClient().sendAsync(request, HttpResponse.BodyHandlers.discarding());
+    }
+
+    /** Returns a filter that holds the store's replies back once the outer filters have passed the request on. */
+    private Filter holding() {
+        return (request, response, chain) -> {
+            redis.hold();
+            chain.doFilter(request, response);
+        };
+    }
+
+    private Filter refunding() {
+        return RateLimitFilter.builder(limiter).key(ADA).refundIfResponse(response -> true).build();
+    }
+
+    private HttpResponse<Void> unpinned(Future<HttpResponse<Void>> response) throws Exception {
+        redis.assertCarrierIsFree();
+        assertFalse(response.isDone());
+        redis.release();
+        return result(response);
+    }
+
+    @Test
+    void aCheckReleasesItsCarrier() throws Exception {
+        Filter filter = RateLimitFilter.builder(limiter).key(ADA).build();
+        assertEquals(200, unpinned(send("/", holding(), filter)).statusCode());
+        assertEquals(4, limiter.remaining("ada"));
+    }
+
+    @Test
+    void aRefundReleasesItsCarrier() throws Exception {
+        assertEquals(200, unpinned(send("/", refunding(), holding())).statusCode());
+        assertEquals(5, limiter.remaining("ada"));
+    }
+
+    @Test
+    void aRefundAfterAnAsyncResponseDoesNotWaitInTheServersMonitor() throws Exception {
+        Future<HttpResponse<Void>> response = send("/async", refunding(), holding());
+        redis.assertCarrierIsFree();
+        redis.release();
+        assertEquals(200, result(response).statusCode());
+        assertEquals(5, limiter.remaining("ada"));
+    }
+
+    @Test
+    void aRollbackReleasesItsCarrier() throws Exception {
+        Limiter spent = new Limiter("sliding 1/day");
+        spent.check("ada");
+        Filter outer = RateLimitFilter.builder(limiter).key(ADA).names("outer").build();
+        Filter inner = RateLimitFilter.builder(spent).key(ADA).names("inner").build();
+        assertEquals(429, unpinned(send("/", outer, holding(), inner)).statusCode());
+        assertEquals(5, limiter.remaining("ada"));
+    }
+}
