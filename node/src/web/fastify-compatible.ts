@@ -1,8 +1,7 @@
 // The plugin with `max` or `timeWindow`, which follows the rules of @fastify/rate-limit.
-import { Limiter } from "../internal.js";
 import { COMPATIBLE_NAMES, replacementOf } from "./compatible.js";
 import { type Attached, type Hook, hookOf, type LimitHook } from "./fastify-hook.js";
-import { isPolicyString, withLimit, withOptions } from "./fastify-options.js";
+import { checkMaxString, isPolicyString, withLimit, withOptions } from "./fastify-options.js";
 import { LIMITED, limitRoutes, type Route, type Scope, WINDOWED } from "./fastify-routes.js";
 import {
   type FastifyLimit,
@@ -39,6 +38,7 @@ const OF_EVERY_LIMIT = [
 export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn): Attached | undefined {
   checkTypes(given, "boolean", "global");
   const { global: isGlobal = true, ...options } = given;
+  if (isGlobal && typeof options.max === "string") checkMaxString(options.max);
   warnOfUnsupported(options, warn);
   const plugin: WindowedLimit = { max: 1000, timeWindow: 60_000, hook: "onRequest", ...pick(options, SUPPORTED) };
   // `store: process.env.REDIS_URL` may be undefined, and the store's options are valid beside it.
@@ -74,8 +74,7 @@ export function registerWindowed(app: Scope, given: WindowedPlugin, warn: Warn):
 /** Warns of a form that only the other plugin takes. Released versions start with it, and give the same code. */
 function isWindowUsable({ max, timeWindow }: WindowedLimit, warn: Warn): boolean {
   try {
-    if (isPolicyString(max)) new Limiter(max);
-    else withLimit({ max, timeWindow });
+    withLimit({ max, timeWindow });
     return true;
   } catch (error) {
     warn("missing_limit", `routes without their own limit are not limited: ${(error as Error).message}`);

@@ -1,5 +1,5 @@
 // The form in which @fastify/rate-limit configures a limit.
-import { misuse, wrongType } from "../internal.js";
+import { Limiter, misuse, show, wrongType } from "../internal.js";
 import { isCompatible, separated, UNLIMITED } from "./compatible.js";
 import type { FastifyLimit } from "./fastify-types.js";
 import { andThen } from "./platform.js";
@@ -27,6 +27,27 @@ export function isWindowed(given: unknown): given is Windowed {
 /** Returns whether `max` has its own window. A numeric string, as from the environment, is a count. */
 export function isPolicyString(max: unknown): max is string {
   return typeof max === "string" && /\d/.test(max) && Number.isNaN(Number(max));
+}
+
+/** Throws unless the string is a count or a valid policy. The error keeps the parser's code and offset. */
+export function checkMaxString(max: string): void {
+  if (/^(\d+|Infinity)$/.test(max)) return;
+  const error = policyErrorOf(max);
+  if (error === undefined) return;
+  // A `timeWindow` in milliseconds has no unit, so it is easily pasted without one.
+  const example = policyErrorOf(`${max}ms`) === undefined ? `${max}ms` : "100/minute";
+  const reason = error.message.replace(/^policies: /, "");
+  const message = `max is ${show(max)}, must be a count or a policy string: ${reason}. Write max: ${show(example)}`;
+  throw Object.assign(new RangeError(message), error, { field: "max" });
+}
+
+function policyErrorOf(policy: string): Error | undefined {
+  try {
+    new Limiter(policy);
+    return undefined;
+  } catch (error) {
+    return error as Error;
+  }
 }
 
 /** Replaces `max` and `timeWindow` with `limit`. A count becomes a fixed window. */

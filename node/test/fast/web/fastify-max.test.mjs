@@ -50,10 +50,28 @@ test("a route's timeWindow beside a policy string warns", async () => {
   }
 });
 
-test("an invalid policy string is an error on a route, and a warning on the plugin", async () => {
+test("an invalid policy string is an error on a route", async () => {
   await assert.rejects(respond({}, { max: "4/huor" }), /expected a number or a unit/);
-  assert.equal((await respond({ max: "4/huor" })).statusCode, 200);
-  expectWarnings(/^missing_limit: .*expected a number or a unit/);
+});
+
+test("the plugin does not start with a string as max that is neither a count nor a policy", async () => {
+  await assert.rejects(respond({ max: "sliding 3/60000" }), {
+    code: "policy_syntax",
+    field: "max",
+    message: /^max is "sliding 3\/60000", .*expected a unit.* Write max: "sliding 3\/60000ms"$/,
+  });
+  for (const max of ["4/huor", "3/0", "3/0s", "many", "", "-1", "2.5"]) {
+    await assert.rejects(respond({ max, timeWindow: 1000 }), { field: "max", message: /Write max: "100\/minute"$/ });
+  }
+  expectWarnings();
+});
+
+test("the plugin starts with a count, with the advised spelling, and with any string if global is false", async () => {
+  assert.equal(await policyOf({ max: "4", timeWindow: "1 hour" }), SHOWN);
+  assert.equal(await policyOf({ max: "sliding 4/3600000ms" }), SHOWN);
+  assert.equal(await policyOf({ max: "3/60000", global: false }, { max: HOURLY }), SHOWN);
+  expectWarnings();
+  assert.equal((await respond({ max: "Infinity" })).statusCode, 200);
 });
 
 test("a policy string is not left to @fastify/rate-limit", async () => {
