@@ -17,7 +17,9 @@ export interface Target {
   readonly reply?: Reply | undefined;
   /** What `hasStarted` returned before the limit was checked. */
   readonly wasStarted: boolean;
-  /** Whether the handler runs although the response had ended before the check, as when a webhook is acknowledged. */
+  /** What `isAcknowledged` returned before the limit was checked. If so, an allowed request always goes on. */
+  readonly wasAcknowledged?: boolean;
+  /** Whether the handler runs although the response had ended before the check, whatever its status. */
   readonly runsAfterEnd?: boolean;
   /** Whether a successful response may start during the check and wait for the handler, as with a stream's heartbeat. */
   readonly allowsHeartbeat?: boolean;
@@ -31,15 +33,32 @@ export function hasStarted(response: ServerResponse, reply?: Reply): boolean {
   return response.headersSent || reply?.sent === true;
 }
 
+/** Returns whether the response has ended without an error, as when a webhook gets its 202 before the work is done. */
+export function isAcknowledged(response: ServerResponse): boolean {
+  return response.writableEnded && response.statusCode < 400;
+}
+
 /** Returns whether other code, such as a timeout, has taken over the response. */
 function isAnsweredElsewhere(target: Target, isDenied: boolean): boolean {
   const { response, reply, wasStarted } = target;
-  if (response.writableEnded) return isDenied || !target.runsAfterEnd;
+  if (response.writableEnded) return isDenied || !(target.wasAcknowledged || target.runsAfterEnd);
   if (!hasStarted(response, reply)) return false;
   // A response that started before the check, such as an event stream, is waiting for the handler.
   if (wasStarted) return false;
   const isHeartbeat = target.allowsHeartbeat && response.headersSent && response.statusCode < 300;
   return !isHeartbeat;
+}
+
+/**
+ * Prepares to send a denial or an error after a function of the application has run, during which the response may have
+ * started. Returns `false` if it has, because a second response would throw where nothing catches it. A stream that
+ * waits for the handler is then ended.
+ */
+export function claimResponse(target: Target): boolean {
+  if (isAnsweredElsewhere(target, true)) return false;
+  if (!target.response.headersSent) return true;
+  endStarted(target.response);
+  return false;
 }
 
 /**
@@ -67,7 +86,8 @@ export function admit(charges: Charges, isDenied: boolean, target: Target): bool
     endStarted(response);
     return false;
   }
-  if (dropIfDisconnected(charges, response)) return false;
+  // A client that has its acknowledgement may leave, and still expects the work to be done.
+  if (!target.wasAcknowledged && dropIfDisconnected(charges, response)) return false;
   refundLater(charges, response);
   return true;
 }

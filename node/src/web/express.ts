@@ -2,12 +2,12 @@
 // `node:http`.
 import type { NextFunction, Request, RequestHandler, Response } from "express";
 import type { IncomingMessage } from "node:http";
-import { isIP } from "node:net";
+import { isIP, isIPv6 } from "node:net";
 import type { KeyLike } from "../engine/key.js";
 import type { SharedLimiter } from "../stores/shared.js";
 import { countsOnly } from "../internal.js";
 import { Addresses } from "./address.js";
-import { admit, hasStarted } from "./admit.js";
+import { admit, hasStarted, isAcknowledged } from "./admit.js";
 import { attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { type CompatibleLimit, bySubnet, withDefaults } from "./compatible.js";
@@ -19,7 +19,7 @@ import { afterEnd, checkTrust, errorOf, node, sendDenial, sendOneRetryAfter, set
 import type { Limit } from "./options.js";
 import { type Platform, isPromise, andThen } from "./platform.js";
 import type { Settlement } from "./settle.js";
-import { ignored, noResponse } from "./warnings.js";
+import { type Warn, ignored, noResponse } from "./warnings.js";
 
 export * from "./exports.js";
 export type { RateLimitInfo } from "./compatible-response.js";
@@ -49,6 +49,7 @@ export interface RateLimitRequestHandler extends RequestHandler, Settlement<Inco
    * Restores a key's full limit. With a plan function, it does so in every limiter that this process has used for it.
    *
    * @param key - The key, as in `request.rateLimit.key`. If the limit is keyed by IP address, `request.ip` works too.
+   *   An IPv6 network must have the limit's prefix length, which is 64 by default: `ipKeyGenerator(ip, 64)`.
    */
   resetKey(key: KeyLike): Promise<void>;
 }
@@ -61,6 +62,18 @@ const RESOLVED = Promise.resolve();
  */
 function mayTakePromiseForNext(request: Partial<Request> & { readonly serverName?: string }): boolean {
   return request.serverName !== undefined || (request.app === undefined && request.originalUrl !== undefined);
+}
+
+/** Warns of a network that the limit never uses as a key. `ipKeyGenerator` defaults to /56, and the middleware to /64. */
+function warnOfOtherPrefix(key: KeyLike, addresses: Addresses, warn: Warn): void {
+  if (typeof key !== "string") return;
+  const [address = "", prefix] = key.split("/");
+  if (prefix === undefined || !isIPv6(address)) return;
+  const [, ownPrefix = "128"] = addresses.keyOf("2001:db8::").split("/");
+  if (prefix === ownPrefix) return;
+  const problem = `key is "${key}", but the limit counts IPv6 clients by /${ownPrefix}`;
+  const instead = `Write resetKey(request.ip), or resetKey(ipKeyGenerator(ip, ${ownPrefix}))`;
+  warn("ignored_option", `resetKey has no effect: ${problem}. ${instead}`, "prefix");
 }
 
 const express: Platform<Request, Response> = {
@@ -134,10 +147,12 @@ export function rateLimit(
     // Koa and Hono pass `next` as the second argument.
     if (typeof response === "function") wrongFramework("Express");
     const wasStarted = hasStarted(response);
+    const wasAcknowledged = isAcknowledged(response);
     const done = andThen(limit.evaluate(request, response), (denial) => {
       // `onDenied` may let the request through, or write to a stream that is already open.
       const deniesAfterHeaders = denial?.onDenied !== undefined;
-      if (!admit(chargesOf(request), denial !== null, { response, wasStarted, deniesAfterHeaders })) return;
+      const target = { response, wasStarted, wasAcknowledged, deniesAfterHeaders };
+      if (!admit(chargesOf(request), denial !== null, target)) return;
       return denial === null ? next() : deny(denial, request, response, next);
     });
     const decision = isPromise(done) ? Promise.resolve(done).then(() => {}, (error) => next(errorOf(error))) : RESOLVED;
@@ -147,6 +162,7 @@ export function rateLimit(
   rateLimit.resetKey = async (key: KeyLike) => {
     // Users pass `request.ip`, but an IPv6 client's key is its network.
     const { key: source = byIp() } = limit.options;
+    if (source instanceof Addresses) warnOfOtherPrefix(key, source, limit.warn);
     const own = source instanceof Addresses && isIP(key as string) ? source.keyOf(key as string) : key;
     await Promise.all(limit.limiters().map((limiter) => {
       const isPlan = limiter !== limit.source;
@@ -164,7 +180,7 @@ export default rateLimit;
  *
  * @param ip - The client's address, such as `request.ip`.
  * @param ipv6Subnet - The IPv6 prefix length in bits, from 32 to 128, or `false` for the full address. Defaults to
- *   56, as in express-rate-limit.
+ *   56, as in express-rate-limit. Pass 64 to get the key that the middleware uses by default.
  */
 export function ipKeyGenerator(ip: string, ipv6Subnet: number | false = 56): string {
   return bySubnet(ipv6Subnet).keyOf(ip ?? "");

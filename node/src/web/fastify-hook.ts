@@ -3,19 +3,19 @@
 import { finished } from "node:stream";
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
 import { wrongType } from "../internal.js";
-import { admit, hasStarted } from "./admit.js";
+import { admit, claimResponse, hasStarted } from "./admit.js";
 import { type AttachedLimit, attach } from "./attach.js";
 import { type Charges, chargesOf } from "./charges.js";
+import { deny } from "./fastify-denial.js";
 import { isPolicyString, isWindowed, withLimit, withOptions } from "./fastify-options.js";
 import { type FastifyOptions, HOOKS, type HookName, type RouteDefaults } from "./fastify-types.js";
 import { watchOf } from "./leases.js";
-import type { Denial } from "./limit.js";
 import { namedLimitsOf } from "./named.js";
-import { checkTrust, errorOf, node, routeName, unlessResponded } from "./node.js";
+import { checkTrust, errorOf, node, routeName } from "./node.js";
 import { inherited } from "./options.js";
 import { andThen, isPromise, type Platform } from "./platform.js";
 import { notePassed } from "./settle-by-name.js";
-import { ignored, noResponse, type Warn } from "./warnings.js";
+import { ignored } from "./warnings.js";
 
 const fastify: Platform<FastifyRequest, FastifyReply> = {
   hasAddress: true,
@@ -82,19 +82,26 @@ export function hookOf(given: unknown, scope: FastifyInstance, defaults: RouteDe
       return;
     }
     notePassed(request, limit);
-    const wasStarted = hasStarted(reply.raw, reply);
-    const evaluated = andThen(limit.evaluate(request, reply), (denial) => {
-      const target = {
-        response: reply.raw,
-        reply,
-        wasStarted,
-        allowsHeartbeat: true,
-        setHeaders: () => setHeaders(charges, reply),
-      };
-      if (!admit(charges, denial !== null, target)) return;
-      return denial === null ? done() : deny(request, reply, denial, limit.warn);
-    });
-    if (isPromise(evaluated)) evaluated.then(undefined, (error) => done(errorOf(error)));
+    const target = {
+      response: reply.raw,
+      reply,
+      wasStarted: hasStarted(reply.raw, reply),
+      allowsHeartbeat: true,
+      setHeaders: () => setHeaders(charges, reply),
+    };
+    function fail(error: unknown): void {
+      if (claimResponse(target)) done(errorOf(error));
+      else request.log.error(errorOf(error));
+    }
+    try {
+      const evaluated = andThen(limit.evaluate(request, reply), (denial) => {
+        if (!admit(charges, denial !== null, target)) return;
+        return denial === null ? done() : deny(request, reply, target, denial, limit.warn);
+      });
+      if (isPromise(evaluated)) evaluated.then(undefined, fail);
+    } catch (error) {
+      fail(error);
+    }
   }
   return { name, run: rateLimit, limit };
 }
@@ -102,24 +109,6 @@ export function hookOf(given: unknown, scope: FastifyInstance, defaults: RouteDe
 function setHeaders({ fields, stale }: Charges, reply: FastifyReply): void {
   for (const name of stale) reply.removeHeader(name);
   for (const [name, value] of fields) reply.header(name, value);
-}
-
-function deny(request: FastifyRequest, reply: FastifyReply, denial: Denial<FastifyOptions>, warn: Warn): unknown {
-  const { refusal, decision, onDenied } = denial;
-  // Sent as bytes, because Fastify adds a charset to a string's content type.
-  const send = () => void reply.header("content-type", refusal.contentType).send(Buffer.from(refusal.body));
-  reply.code(refusal.status);
-  if (onDenied === undefined || decision === null) return send();
-  const result = onDenied(request, reply, decision);
-  // A reply is a thenable that settles only once it is sent, so it must not be awaited here.
-  return andThen(result === reply ? undefined : result, (body) => {
-    const isBody = typeof body === "string" || body instanceof Error || body?.constructor === Object;
-    if (isBody && !reply.sent) return void reply.send(body);
-    unlessResponded(reply.raw, () => {
-      noResponse(warn, '(request, reply) => reply.send("slow down")');
-      send();
-    });
-  });
 }
 
 /** Adapts the function to the signature of its Fastify hook. */

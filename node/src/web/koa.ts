@@ -1,7 +1,7 @@
 import type { Context, Middleware } from "koa";
 import type { Decision } from "../engine/decision.js";
 import type { Header } from "../http.js";
-import { admit, hasStarted } from "./admit.js";
+import { admit, hasStarted, isAcknowledged } from "./admit.js";
 import { type Arguments, attach } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { CLIENT_CLOSED, watchOf } from "./leases.js";
@@ -9,7 +9,7 @@ import type { Denial } from "./limit.js";
 import { APP_USE, checkArguments, wrongFramework } from "./mistakes.js";
 import { node, sendOneRetryAfter } from "./node.js";
 import type { LimitOptions } from "./options.js";
-import type { Platform } from "./platform.js";
+import { type Platform, isPromise } from "./platform.js";
 import type { Settlement } from "./settle.js";
 import { type Warn, noResponse } from "./warnings.js";
 
@@ -58,11 +58,16 @@ export function rateLimit(...given: Arguments<Context, undefined, KoaOptions>): 
   const limit = attach<Context, undefined, KoaOptions>(koa, given);
   return limit.mark<Middleware>(async function rateLimit(context, next) {
     if (typeof next !== "function") wrongFramework("Koa");
-    const wasStarted = hasStarted(context.res);
-    const denial = await limit.evaluate(context, undefined);
+    const response = context.res;
+    const target = { response, wasStarted: hasStarted(response), wasAcknowledged: isAcknowledged(response) };
+    const evaluated = limit.evaluate(context, undefined);
+    // If outer middleware does not await `next`, Koa would respond during a needless `await`, and so stop the handler.
+    const denial = isPromise(evaluated) ? await evaluated : evaluated;
     const charges = chargesOf(context.req);
-    if (!admit(charges, denial !== null, { response: context.res, wasStarted })) {
+    if (!admit(charges, denial !== null, target)) {
       if (!context.headerSent) context.status = CLIENT_CLOSED;
+      // Early versions of Koa 2 would write a body after the end.
+      if (response.writableEnded) context.respond = false;
       return;
     }
     try {

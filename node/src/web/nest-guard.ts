@@ -2,18 +2,19 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { finished } from "node:stream";
-import { type ExecutionContext, HttpException } from "@nestjs/common";
+import { type ExecutionContext, HttpException, Logger } from "@nestjs/common";
 import type { Decision } from "../engine/decision.js";
 import type { Refusal } from "../http.js";
-import { admit, hasStarted, type Reply } from "./admit.js";
+import { admit, claimResponse, hasStarted, type Reply } from "./admit.js";
 import type { AttachedLimit, Check } from "./attach.js";
 import { chargesOf } from "./charges.js";
 import { CLIENT_CLOSED } from "./leases.js";
+import type { Denial } from "./limit.js";
 import { checkTrust, node, routeName, sendOneRetryAfter } from "./node.js";
 import { checkTypes, type LimitOptions } from "./options.js";
 import type { MaybePromise, Platform } from "./platform.js";
 import { notePassed } from "./settle-by-name.js";
-import { noResponse } from "./warnings.js";
+import { noResponse, type Warn } from "./warnings.js";
 
 /**
  * Options of the Nest guard, decorator and module.
@@ -126,28 +127,45 @@ export async function enforce(limit: NestLimit, context: ExecutionContext, check
     runsAfterEnd: raw(response).writableEnded,
   };
   if (check === undefined) notePassed(request, limit);
-  const denial = await (check ? limit.evaluateWith(check, request, response) : limit.evaluate(request, response));
-  if (!admit(chargesOf(raw<IncomingMessage>(request)), denial !== null, target)) return drop(raw(response), reply);
-  if (denial === null) return true;
+  let exception: unknown;
+  try {
+    const denial = await (check ? limit.evaluateWith(check, request, response) : limit.evaluate(request, response));
+    if (!admit(chargesOf(raw<IncomingMessage>(request)), denial !== null, target)) return drop(raw(response), reply);
+    if (denial === null) return true;
+    exception = await exceptionFor(denial, context, limit.warn);
+  } catch (error) {
+    exception = error;
+  }
+  if (claimResponse(target)) throw exception;
+  // No exception filter will see the error, so log it as Nest's own would.
+  if (!(exception instanceof HttpException)) new Logger("RateLimit").error(exception);
+  return drop(raw(response), reply);
+}
+
+async function exceptionFor(denial: Denial<Options>, context: ExecutionContext, warn: Warn): Promise<object> {
   const { refusal, decision, onDenied } = denial;
   if (onDenied !== undefined && decision !== null) {
-    sendOneRetryAfter(raw(response));
+    sendOneRetryAfter(raw(context.switchToHttp().getResponse<Either<ServerResponse>>()));
     const exception = await onDenied(context, decision);
-    if (typeof exception === "object" && exception !== null) throw exception;
-    noResponse(limit.warn, '() => new HttpException("slow down", 429)');
+    if (typeof exception === "object" && exception !== null) return exception;
+    noResponse(warn, '() => new HttpException("slow down", 429)');
   }
-  throw new RateLimitException(refusal, decision);
+  return new RateLimitException(refusal, decision);
 }
 
 type HijackableReply = Reply & { hijack(): unknown };
 
-/** Stops the handler, which a guard can do only with an exception. */
+/** Stops the handler of a request that has its response already, or whose client has left. */
 async function drop(response: ServerResponse, reply: HijackableReply | undefined): Promise<never> {
-  if (hasStarted(response, reply) && !response.writableEnded) {
+  if (reply === undefined) {
+    // Whatever a guard throws or denies reaches the application's exception filters. On Express, one that responds
+    // again ends the process. So the guard stays pending, and is garbage-collected with its request.
+    if (response.headersSent) return new Promise(() => {});
+  } else if (hasStarted(response, reply) && !response.writableEnded) {
     // Nest's exception filter would cut off a response that is still being written.
     await new Promise((resolve) => finished(response, resolve));
     // If the client has left, Fastify would otherwise write the headers again.
-    reply?.hijack();
+    reply.hijack();
   }
   throw new HttpException("Client Closed Request", CLIENT_CLOSED);
 }

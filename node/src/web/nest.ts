@@ -10,9 +10,9 @@ import { type Arguments, attach, measurable } from "./attach.js";
 import { isCompatible } from "./compatible.js";
 import { checkArguments } from "./mistakes.js";
 import type { NamedLimits } from "./named.js";
-import { type NestLimit, type NestOptions, type Options, RateLimitException, type Routed, enforce, nest } from "./nest-guard.js";
+import { type NestLimit, type NestOptions, type Options, RateLimitException, type Routed, enforce, nest, raw } from "./nest-guard.js";
 import { LEVEL, type Level, Limits, type Rule, reflector } from "./nest-limits.js";
-import { sendDenial } from "./node.js";
+import { endStarted, sendDenial } from "./node.js";
 import { type Limit, inherited } from "./options.js";
 import type { MaybePromise } from "./platform.js";
 import type { Settlement } from "./settle.js";
@@ -190,7 +190,10 @@ class RateLimitFilter implements ExceptionFilter<RateLimitException> {
     }
     const { refusal } = exception;
     const response = host.switchToHttp().getResponse();
-    if (response.raw === undefined) {
+    if (raw(response).headersSent) {
+      // An interceptor or a guard can delay the exception, and the response may start meanwhile.
+      endStarted(raw(response));
+    } else if (response.raw === undefined) {
       sendDenial(response, refusal);
     } else {
       // Sent as bytes, because Fastify adds a charset to a string's content type.

@@ -79,6 +79,8 @@ export function sendDenial(response: ServerResponse, { status, contentType, body
 
 /** Ends the response to a denied request whose headers have already been sent. */
 export function endStarted(response: ServerResponse): void {
+  // The code that started the response may still write to it. Without a listener, that error would end the process.
+  response.on("error", () => {});
   response.end();
   // The client would wait for the rest of an announced `Content-Length`. A mock socket may lack the method.
   if (response.chunkedEncoding === false) response.socket?.end?.();

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { startServer, until } from "../support/programs.mjs";
 import { freePort } from "../support/redis.mjs";
+import { testSecondResponses } from "../support/second-response.mjs";
 import { ask, served, statuses } from "../support/servers.mjs";
 
 const here = (path) => join(import.meta.dirname, path);
@@ -95,6 +96,8 @@ test("Nest", async (context) => {
   const app = await NestFactory.create(Reflect.decorate([module], class {}), { logger: ["error"] });
   await checkLogin(await served(context, (await app.init()).getHttpServer()));
 });
+
+testSecondResponses((name) => import(name));
 
 const NEXT_FILES = {
   "package.json": '{ "private": true }',

@@ -101,6 +101,25 @@ test("resetKey takes request.ip, and ipKeyGenerator gives the same keys", async 
   }
 });
 
+test("resetKey warns once of a network with another prefix than the limit's", async (context) => {
+  context.after(() => (seen.peer = "127.0.0.1"));
+  seen.peer = "2001:db8:1:2ff::7";
+  for (const [ipv6Subnet, own, other] of [[undefined, 64, 56], [56, 56, 64], [false, 128, 56]]) {
+    const limit = ours.rateLimit("sliding 1/day", { ipv6Subnet });
+    const app = await serve(context, limit);
+    await app.ask("/");
+    for (const key of [ours.ipKeyGenerator(seen.peer, own), seen.peer, "192.0.2.1", "team/56", 7]) await limit.resetKey(key);
+    expectWarnings();
+    assert.deepEqual(await statuses(app, "/", 2), [200, 429]);
+    for (const ip of [seen.peer, "2001:db8:7::1"]) await limit.resetKey(ours.ipKeyGenerator(ip, other));
+    expectWarnings(new RegExp(`^ignored_option: resetKey .*::/${other}", .*ipKeyGenerator\\(ip, ${own}\\)`));
+    assert.deepEqual(await statuses(app, "/", 1), [429]);
+  }
+  const custom = ours.rateLimit("sliding 1/day", { keyGenerator: ({ ip }) => ours.ipKeyGenerator(ip) });
+  await custom.resetKey(ours.ipKeyGenerator(seen.peer));
+  expectWarnings();
+});
+
 test("resetKey reaches the views, limiters and middleware that a function returns", async (context) => {
   const [local, stored] = [new Limiter("sliding 9/day"), shared("sliding 9/day", { name: "reset", store: "memory://" })];
   const plans = [

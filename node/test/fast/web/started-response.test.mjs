@@ -1,5 +1,6 @@
 // A response of Node.js that other code starts before a limit, or while it waits for its store.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createServer } from "node:http";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -145,6 +146,73 @@ test("Nest: after an early acknowledgement, only an allowed request runs", async
   );
   for (let sent = 0; sent < 3; sent++) assert.equal((await app.ask("/")).status, 202);
   assert.equal(handle.mock.callCount(), 2);
+});
+
+for (const name of ["Express", "Koa"]) {
+  const endWith = (status) => (response) => response.writeHead(status).end();
+
+  test(`${name}: after an early acknowledgement, only an allowed request runs`, async (context) => {
+    for (const [status, options, runs] of [
+      [202, {}, 2],
+      [202, { key: async () => "ada" }, 2],
+      [202, { enabled: false }, 3],
+      [399, {}, 2],
+      [400, {}, 0],
+      [503, {}, 0],
+    ]) {
+      const handle = context.mock.fn();
+      const limits = [
+        { limit: "sliding 9/day", name: "outer" },
+        { limit: "sliding 2/day", ...options },
+      ];
+      const app = await served(context, SERVERS[name](endWith(status), limits, handle));
+      for (let sent = 0; sent < 3; sent++) assert.equal((await app.ask("/")).status, status);
+      assert.equal(handle.mock.callCount(), runs, `${status} ${Object.keys(options)}`);
+    }
+  });
+
+  test(`${name}: acknowledged work runs under a concurrency limit after its client has left`, async (context) => {
+    const jobs = concurrency(1);
+    let closed;
+    function before(response) {
+      closed = once(response.socket, "close");
+      endWith(202)(response);
+    }
+    const handle = context.mock.fn();
+    const limit = { limit: jobs, key: () => closed.then(key) };
+    const app = await served(context, SERVERS[name](before, [limit], handle));
+    await app.ask("/", { headers: ["connection", "close"] });
+    await closed;
+    await nextTurn();
+    assert.equal(handle.mock.callCount(), 1);
+    assert.equal(await jobs.inFlight("ada"), 0);
+  });
+
+  test(`${name}: a success that ends during the check stops the handler`, async (context) => {
+    let current;
+    async function lateKey() {
+      await nextTurn();
+      endWith(202)(current);
+      return "ada";
+    }
+    const handle = context.mock.fn();
+    const before = (response) => (current = response);
+    const app = await served(context, SERVERS[name](before, [{ limit: "9/day", key: lateKey }], handle));
+    assert.equal((await app.ask("/")).status, 202);
+    assert.equal(handle.mock.callCount(), 0);
+  });
+}
+
+test("Koa: limits in memory do not stop work that outer middleware leaves running", async (context) => {
+  const app = new Koa().use((koa, next) => {
+    koa.status = 202;
+    void next();
+  });
+  for (const name of ["a", "b", "c", "d"]) app.use(onKoa("9/day", { name, enabled: name === "a" }));
+  const handle = context.mock.fn();
+  const { ask } = await served(context, createServer(app.use(handle).callback()));
+  assert.equal((await ask("/")).status, 202);
+  assert.equal(handle.mock.callCount(), 1);
 });
 
 for (const name of ["Fastify", "Nest on Express", "Nest on Fastify"]) {
