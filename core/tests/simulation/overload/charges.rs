@@ -78,7 +78,7 @@ fn a_healthy_store_leaves_nothing_for_the_fallback() {
     let world = world(LOCAL);
     let quota = quota(&world, 0);
     let run = |operation| world.runtime.block_on(quota.start_valid(operation, None)).decision();
-    run(charge(QUOTA));
+    assert_eq!(run(charge(QUOTA)).remaining, 0);
     assert!(!run(peek()).is_allowed());
     world.server().stall_until(world.runtime.now_ms() + 5_000);
     let decision = run(peek());
