@@ -17,6 +17,14 @@ PREFIX = TARGET / "go" / "prefix"
 VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
 FENCE = re.compile(r"^```go\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SYNCTEST = '"testing/synctest"'
+# tests/web/test_recipes.py checks that the blocks with a router are copied into testdata/routers.
+USES_ROUTER = re.compile(r"\b(echo|gin)\.New\(")
+DEBIAN_GOPATH = Path("/usr/share/gocode")
+ROUTERS = {
+    "github.com/labstack/echo": "golang-github-labstack-echo-dev",
+    "github.com/gin-gonic/gin": "golang-github-gin-gonic-gin-dev",
+    "github.com/go-chi/chi": "golang-github-go-chi-chi-dev",
+}
 # A name that no server has. Git reads a folder instead.
 URL = "git.invalid/team/ratelimit"
 ENVIRONMENT = {
@@ -43,7 +51,7 @@ def run(*command: str | Path, cwd: Path = HERE, **more: str) -> str:
 
 def programs(page: str) -> list[str]:
     """Returns the programs in the Go blocks of a page. Blocks without a package are one program."""
-    blocks = [block for block in FENCE.findall(page) if SYNCTEST not in block]
+    blocks = [block for block in FENCE.findall(page) if SYNCTEST not in block and not USES_ROUTER.search(block)]
     whole = [block for block in blocks if block.startswith("package ")]
     outside = [block for block in blocks if block.startswith("func ")]
     inside = [block for block in blocks if block not in whole + outside]
@@ -98,6 +106,19 @@ class GoModule(unittest.TestCase):
             self.assertTrue(url, "PostgreSQL did not start")
             # Without a cached result, which does not know the library.
             print(run("go", "test", "-count=1", "./...", RATELIMIT_TEST_POSTGRES=url))
+
+    def test_logins_are_limited_under_echo_gin_and_chi(self) -> None:
+        if missing := [package for path, package in ROUTERS.items() if not (DEBIAN_GOPATH / "src" / path).is_dir()]:
+            print(f"NOT RUN: the tests with Echo, gin and chi, which need Debian's {' '.join(missing)}")
+            self.skipTest("a router is missing")
+        # Debian's sources build only in GOPATH mode. There, the module's go.mod lets imports such as echo/v4 resolve.
+        gopath = Path(tempfile.mkdtemp(prefix="ratelimit-go-")).resolve()
+        self.addCleanup(shutil.rmtree, gopath)
+        module = shutil.copytree(HERE, gopath / "src/ratelimit")
+        tests = (module / "testdata/routers").rename(module / "routers")
+        # With -trimpath, the build cache does not depend on the temporary directory.
+        more = {"GO111MODULE": "off", "GOFLAGS": "-trimpath", "GOPATH": f"{gopath}{os.pathsep}{DEBIAN_GOPATH}"}
+        print(run("go", "test", "-count=1", cwd=tests, **more))
 
     def test_a_program_uses_the_module_in_a_folder(self) -> None:
         [first, *_] = programs((ROOT / "docs/languages/go.md").read_text())

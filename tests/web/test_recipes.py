@@ -8,6 +8,7 @@ from frameworks import ROOT
 # A page, the heading of its part about the web, the language, and the file with the copies.
 COPIES = [
     ("docs/languages/go.md", "## Web servers", "go", "bindings/go/web/recipes_test.go"),
+    ("docs/languages/go.md", "## Echo, gin and chi", "go", "bindings/go/testdata/routers/recipes_test.go"),
     (
         "docs/languages/java.md",
         "## Web servers",

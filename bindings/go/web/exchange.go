@@ -16,13 +16,26 @@ type exchange struct {
 	// request is cancelled when the client disconnects, and can have a deadline of the server.
 	request context.Context
 	// A handler can keep running after its response was sent, as under http.TimeoutHandler.
-	mutex      sync.Mutex
-	limits     []ratelimit.AttachedLimit
-	charges    []*charge
-	innermost  *Limit
-	denial     *ratelimit.Response
-	isFinished bool
+	mutex     sync.Mutex
+	limits    []ratelimit.AttachedLimit
+	charges   []*charge
+	innermost *Limit
+	denial    *ratelimit.Response
+	stage     stage
 }
+
+// stage says how much is known of a request's response.
+type stage int
+
+const (
+	// handling means that the handler is running and has written nothing.
+	handling stage = iota
+	// returned means that the handler has returned without writing. That sends 200, unless outer code writes another
+	// status, as Echo does for an error.
+	returned
+	// finished means that the status is final, or that there is no response.
+	finished
+)
 
 // charge is one limit's decision, with what is needed to refund it.
 type charge struct {
@@ -56,18 +69,40 @@ func (c *charge) refundIf(test func(status int) bool, status int, release func(c
 	if c.isRefunded || !c.decision.Allowed() {
 		return
 	}
-	defer func() {
-		if cause := recover(); cause != nil {
-			c.limit.warn(fmt.Sprint("refund_failed: permits were not given back: ", cause,
-				"; RefundIf must not panic, and the limiter must stay open until the server has shut down"))
-		}
-	}()
+	defer c.recoverRefund()
 	if test(status) {
 		c.isRefunded = true
 		// The response waits for the store, or the client's next request could reach another process first.
 		if err := release(context.Background(), c.decision); err != nil {
 			panic(err)
 		}
+	}
+}
+
+// recoverRefund, when deferred, turns a panic into a warning.
+func (c *charge) recoverRefund() {
+	if cause := recover(); cause != nil {
+		c.limit.warn(fmt.Sprint("refund_failed: permits were not given back: ", cause,
+			"; RefundIf must not panic, and the limiter must stay open until the server has shut down"))
+	}
+}
+
+// deservesRefund returns whether RefundIf accepts the status, and false if it panics.
+func (c *charge) deservesRefund(status int) bool {
+	defer c.recoverRefund()
+	return c.limit.options.RefundIf(status)
+}
+
+// revokeRefund charges refunded permits again, unless RefundIf accepts the final status too.
+func (c *charge) revokeRefund(status int) {
+	// A limit that failed open took nothing.
+	if !c.isRefunded || c.decision.DecidedBy() == ratelimit.DecidedByNobody || c.deservesRefund(status) {
+		return
+	}
+	c.isRefunded = false
+	// Unlike a check, a charge counts even if other requests have taken the permits since the refund.
+	if _, err := c.key.Charge(uint64(c.decision.Cost)); err != nil {
+		c.limit.warn("failed: a request is not limited: " + err.Error())
 	}
 }
 
@@ -138,15 +173,32 @@ func (e *exchange) deny(header http.Header, accept []string) ratelimit.Response 
 	return response
 }
 
-// finish adds the rate limit headers to a response with this status, and applies RefundIf. Only the first call has an
-// effect. A status of 0 means that the handler has returned without writing, which sends 200.
+// finish is called with each status that is written, and with 0 when the handler has returned. The first call adds the
+// rate limit headers and applies RefundIf. If that was for the return, the next status can still revoke the refunds.
 func (e *exchange) finish(header http.Header, status int) {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
-	if e.isFinished {
-		return
+	switch e.stage {
+	case handling:
+		e.stage = finished
+		if status == 0 {
+			e.stage = returned
+		}
+		e.applyResponse(header, status)
+	case returned:
+		e.stage = finished
+		// RefundIf has seen 200 already, and never sees a denial. The request's context says nothing here: a timeout
+		// middleware cancels it as it returns.
+		if status != http.StatusOK && e.denial == nil {
+			for _, charge := range e.charges {
+				charge.revokeRefund(status)
+			}
+		}
 	}
-	e.isFinished = true
+}
+
+// applyResponse adds the rate limit headers to a response, and applies RefundIf. The status is 0 if none is written.
+func (e *exchange) applyResponse(header http.Header, status int) {
 	if e.denial != nil {
 		merge(header, e.denial.Fields, true)
 		return
@@ -175,7 +227,7 @@ func (e *exchange) response(status int) (int, bool) {
 func (e *exchange) hijack() {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
-	e.isFinished = true
+	e.stage = finished
 }
 
 func (e *exchange) respond(accept []string) ratelimit.Response {

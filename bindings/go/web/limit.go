@@ -45,6 +45,10 @@ type Options struct {
 	// a status that only a successful login has. If it panics, there is a warning and no refund. There is no
 	// refund either if the handler panics, or if the client disconnects before the response.
 	//
+	// A handler that returns without writing counts as 200. If outer code then writes a status that RefundIf rejects
+	// to the handler's ResponseWriter, as Echo does for an error, the refunded permits are charged again. Such a late
+	// status never causes a refund, and a write that bypasses that ResponseWriter is not seen.
+	//
 	// To refund the status of http.TimeoutHandler, put that handler inside the limit.
 	RefundIf func(status int) bool
 	// OnDenied writes a custom response to a denied request. The rate limit headers are added to it, but its own

@@ -73,6 +73,18 @@ func (w http2) Push(target string, options *http.PushOptions) error {
 	return w.ResponseWriter.(http.Pusher).Push(target, options)
 }
 
+// notifyingHTTP1 and notifyingHTTP2 also implement http.CloseNotifier. It is deprecated, but gin's Stream panics
+// without it.
+type notifyingHTTP1 struct {
+	http1
+	http.CloseNotifier
+}
+
+type notifyingHTTP2 struct {
+	http2
+	http.CloseNotifier
+}
+
 // wrap returns a writer with the optional interfaces of the wrapped one, because handlers detect them by type
 // assertion.
 func wrap(wrapped *writer) http.ResponseWriter {
@@ -80,7 +92,12 @@ func wrap(wrapped *writer) http.ResponseWriter {
 	_, canFlush := w.(http.Flusher)
 	_, canHijack := w.(http.Hijacker)
 	_, canPush := w.(http.Pusher)
+	notifier, canNotify := w.(http.CloseNotifier)
 	switch {
+	case canFlush && canHijack && canNotify:
+		return notifyingHTTP1{http1{flusher{wrapped}}, notifier}
+	case canFlush && canPush && canNotify:
+		return notifyingHTTP2{http2{flusher{wrapped}}, notifier}
 	case canFlush && canHijack:
 		return http1{flusher{wrapped}}
 	case canFlush && canPush:
