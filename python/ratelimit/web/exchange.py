@@ -131,6 +131,8 @@ class Exchange(Charges):
     is_in_django = False
     """Whether Django's middleware or a decorated function is running, and will see the response."""
     is_finalized = False
+    awaits_final_status = False
+    """Whether `refund_if` is left to `refund_by_final_status`, because the status can change after the headers."""
     is_preview = False
     """Whether a limit only sets `previewed`, and takes no permits."""
     previewed: Check | None = None
@@ -174,11 +176,18 @@ class Exchange(Charges):
             for each in self.withdrawn:
                 if each.response is None and each.status == status:
                     self.denial = each.denial
-            if self.denial is None:
+            if self.denial is None and not self.awaits_final_status:
                 await self.refund_by_status(status, can_wait)
             if self.replaced:
                 await self.count_early_end(status, can_wait)
         await self.flush(can_wait)
+
+    async def refund_by_final_status(self, status: int, can_wait: bool) -> None:
+        """Applies the `refund_if` that `refund` has left out. Call it after `finalize`, if `awaits_final_status`."""
+        self.awaits_final_status = False
+        if self.denial is None:
+            await self.refund_by_status(status, can_wait)
+            await self.flush(can_wait)
 
     async def count_early_end(self, status: int, can_wait: bool) -> None:
         """Counts a request that the application has rejected before the limit which replaces its defaults."""

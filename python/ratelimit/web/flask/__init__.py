@@ -309,6 +309,7 @@ def current(group: Flask | Blueprint | None = None, function: Any = None) -> tup
     if exchange is None:
         exchange = environ[NAME] = Exchange()
         exchange.has_sender = exchange.will_flush = True
+        exchange.awaits_final_status = HAS_SIGNALS
         after_this_request(functools.partial(add_headers, exchange))
         if not HAS_SIGNALS:
             replace_signals(cast(Any, current_app)._get_current_object())
@@ -332,6 +333,14 @@ def add_headers(exchange: Exchange, response: Response) -> Response:
     return response
 
 
+def apply_refund_if(_: object, response: Response, **__: Any) -> None:
+    """Receives `request_finished`. The `after_request` hooks run after `add_headers`, and may change the status."""
+    exchange = request.environ.get(NAME)
+    # An application that a view delegates to shares its exchange, and finishes before `add_headers`.
+    if exchange and exchange.may_refund and exchange.awaits_final_status and exchange.is_finalized:
+        run(exchange.refund_by_final_status(response.status_code, False))
+
+
 def settle_due_charges(_: object, **__: Any) -> None:
     """Settles what `add_headers` did not: in debug and testing mode, a view's exception leaves no response."""
     if exchange := request.environ.get(NAME):
@@ -341,6 +350,7 @@ def settle_due_charges(_: object, **__: Any) -> None:
 
 
 if HAS_SIGNALS:
+    request_finished.connect(apply_refund_if)
     request_tearing_down.connect(settle_due_charges)
 
 
