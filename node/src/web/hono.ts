@@ -102,7 +102,8 @@ export function rateLimit(
       throw error;
     }
     if (!isOutermost) return;
-    if (charges.hasRefunds) charges.refundByStatus(context.res.status);
+    // Until there is a response, `res` is a placeholder with status 200, and the client may yet get an error.
+    if (charges.hasRefunds && context.finalized) charges.refundByStatus(context.res.status);
     if (charges.pending !== undefined) await charges.pending;
     addHeaders(context, charges.fields);
   });
