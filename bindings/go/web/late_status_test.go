@@ -3,11 +3,14 @@ package web_test
 import (
 	"context"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"ratelimit"
 	"ratelimit/web"
 	"strings"
 	"testing"
+	"time"
 )
 
 func isOK(status int) bool { return status == http.StatusOK }
@@ -70,6 +73,36 @@ func TestARequestThatWasNotRefundedIsNotChargedAgain(t *testing.T) {
 	limit, limiter := limited(t, "9/day", web.Options{Key: ada, RefundIf: isRedirect})
 	writerAfterReturn(limit).WriteHeader(http.StatusUnauthorized)
 	expect(t, limiter.Remaining("ada"), uint32(8))
+}
+
+func TestARequestThatFailedOpenHasNoRefundToRevoke(t *testing.T) {
+	store, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	go func() {
+		for {
+			connection, err := store.Accept()
+			if err != nil {
+				return
+			}
+			connection.Close()
+		}
+	}()
+	url := "redis://" + store.Addr().String()
+	limiter := ratelimit.MustNew("9/day", ratelimit.Store(url, "late"), ratelimit.Deadline(time.Minute))
+	defer limiter.Close()
+	var seen []int
+	limit, err := web.New(limiter, web.Options{Key: ada, RefundIf: func(status int) bool {
+		seen = append(seen, status)
+		return isOK(status)
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	writerAfterReturn(limit).WriteHeader(http.StatusUnauthorized)
+	expect(t, seen, []int{http.StatusOK})
 }
 
 func TestAPanicOfRefundIfAtALateStatusLeavesNoRefund(t *testing.T) {
