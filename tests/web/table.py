@@ -232,6 +232,36 @@ COSTS = [
     Row("settle-wrong-cost", [hourly(1)], [Step(500, ["x-calls: settle 0 -1"], but={"cannot_settle": 200}), Step(429)]),
 ]
 
+LATE_FAILURE = ["x-end: late", "x-status: 401"]
+NO_RESULT = ["x-end: nothing", "x-status: 500"]
+
+FINAL_STATUSES = [
+    Row(
+        "final-status-late",
+        [hourly(2, refund_if="success")],
+        [
+            *[Step(200, ["x-end: late"], fields=shown(("default", 2, 1)))] * 3,
+            Step(401, LATE_FAILURE, fields=shown(("default", 2, 1))),
+            Step(401, LATE_FAILURE, fields=shown(("default", 2, 0))),
+            Step(429, LATE_FAILURE),
+        ],
+    ),
+    Row(
+        "final-status-late-nested",
+        [hourly(5, name="outer", refund_if="always"), hourly(4, name="inner", cost=2, refund_if="success")],
+        [
+            Step(401, LATE_FAILURE, fields=shown(("outer", 5, 4), ("inner", 4, 2))),
+            Step(401, LATE_FAILURE, fields=shown(("outer", 5, 4), ("inner", 4, 0))),
+            Step(429, LATE_FAILURE, fields=shown(("outer", 5, 5), ("inner", 4, 0)) | WAIT),
+        ],
+    ),
+    Row(
+        "final-status-no-response",
+        [hourly(2, refund_if="success")],
+        [*[Step(200)] * 3, Step(500, NO_RESULT), Step(500, NO_RESULT), Step(429)],
+    ),
+]
+
 NESTED = [
     Row(
         "nested-rolled-back",
@@ -331,4 +361,4 @@ STORES = [
     ),
 ]
 
-ROWS = [*RESPONSES, *KEYS, *COSTS, *NESTED, *QUOTAS, *STORES]
+ROWS = [*RESPONSES, *KEYS, *COSTS, *FINAL_STATUSES, *NESTED, *QUOTAS, *STORES]

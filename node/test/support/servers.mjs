@@ -115,8 +115,8 @@ async function onHono({ rateLimit }, routes) {
   for (const route of routes) {
     const limits = limitsOf(route, rateLimit);
     app.all(route.path, ...limits, async (context) => {
-      const { status, headers, body } = await answerOf(route, context.req.url, context, limits);
-      return new Response(webStreamOf(body), { status, headers });
+      const { status, headers, body, hasResponse = true } = await answerOf(route, context.req.url, context, limits);
+      return hasResponse ? new Response(webStreamOf(body), { status, headers }) : undefined;
     });
   }
   return pretend(await listening(await serveFetch(app.fetch)));

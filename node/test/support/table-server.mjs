@@ -122,6 +122,7 @@ async function answer(_, request, limits) {
     await (end === "abort" ? leaving.calls : makeLaterCalls());
   }
   if (end === "throw") fail();
+  if (end === "nothing" && entry === "hono") return { hasResponse: false };
   if (end === "timeout") stalled.push(makeLaterCalls);
   if (end === "disconnect" || end === "abort") leaving.calls = leaving.closed.then(makeLaterCalls);
   if (end === "disconnect") {

@@ -131,6 +131,9 @@ func answer(w http.ResponseWriter, r *http.Request) {
 	switch r.Header.Get("x-end") {
 	case "throw":
 		panic("broken")
+	case "late":
+		*r.Context().Value(lateWriterKey{}).(*http.ResponseWriter) = w
+		return
 	case "disconnect":
 		fmt.Println("handler waits")
 		<-r.Context().Done()
@@ -157,6 +160,19 @@ func usage(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	fmt.Fprint(w, strings.Join(used, ","))
+}
+
+type lateWriterKey struct{}
+
+// writingLate writes the status to the handler's writer after the limits have returned, as Echo does with an error.
+func writingLate(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var late http.ResponseWriter
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), lateWriterKey{}, &late)))
+		if status := r.Header.Get("x-status"); late != nil && status != "" {
+			late.WriteHeader(must(strconv.Atoi(status)))
+		}
+	}
 }
 
 // timing gives a request that asks for it a short deadline, outside the limits, as the timeouts of routers do.
@@ -214,7 +230,7 @@ func main() {
 			limiter := route.Limits[i].limiter()
 			handler = must(web.New(limiter, route.Limits[i].options(limiter))).Handler(handler)
 		}
-		http.Handle(route.Path, reporting(recovering(timing(handler))))
+		http.Handle(route.Path, reporting(recovering(writingLate(timing(handler)))))
 	}
 	http.HandleFunc("/usage", usage)
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))

@@ -47,14 +47,23 @@ def starlette(is_fastapi: bool) -> Any:
 
 
 def flask() -> Any:
-    from flask import Blueprint, Flask, Response, request
+    from flask import Blueprint, Flask, Response, g, request
     from ratelimit.web.flask import rate_limited
 
     def view() -> Any:
         # The request itself, because later calls run outside its context.
-        return answer(request._get_current_object(), Response, Response)
+        response = answer(request._get_current_object(), Response, Response)
+        if request.headers.get("x-end") == "late":
+            g.late_status = response.status_code
+            response.status_code = 200
+        return response
+
+    def set_late_status(response: Response) -> Response:
+        response.status_code = g.get("late_status", response.status_code)
+        return response
 
     app = Flask(__name__)
+    app.after_request(set_late_status)
     app.register_error_handler(RateLimited, rate_limited)
     app.get("/usage")(lambda: usage(request))
     for path, limits in routes(lambda *response: response, lambda limit: limit.flask):
