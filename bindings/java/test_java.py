@@ -19,6 +19,7 @@ LOCAL = TARGET / "java" / "repository"
 VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
 JAR = LOCAL / f"ratelimit/ratelimit/{VERSION}/ratelimit-{VERSION}.jar"
 JAVA_21 = TARGET / "tools/jdk21/bin/java"
+POM = ElementTree.parse(HERE / "pom.xml")
 FENCE = re.compile(r"^```java\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 # Debian's packages are a repository for Maven. Without them Maven uses its own settings.
@@ -38,8 +39,17 @@ PROJECT = f"""
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <servlet.version>5.0.0</servlet.version>
+    <jna.version>{POM.findtext(".//{*}jna.version")}</jna.version>
+    <servlet.version>{POM.findtext(".//{*}servlet.version")}</servlet.version>
   </properties>
+  <!-- A property on the command line does not reach the installed jar's pom.xml. -->
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>net.java.dev.jna</groupId><artifactId>jna</artifactId><version>${{jna.version}}</version>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
   <dependencies>
     <dependency>
       <groupId>ratelimit</groupId><artifactId>ratelimit</artifactId><version>{VERSION}</version>
@@ -64,9 +74,8 @@ def run(*command: str | Path, cwd: Path = HERE) -> str:
 
 def debian_versions() -> dict[str, str]:
     """Returns a value for each version property of pom.xml: the newest version that this Debian has."""
-    pom = ElementTree.parse(HERE / "pom.xml")
     versions = {}
-    for artifact in pom.findall(".//{*}dependency") + pom.findall(".//{*}plugin"):
+    for artifact in POM.findall(".//{*}dependency") + POM.findall(".//{*}plugin"):
         group, name, version = (artifact.findtext(f"{{*}}{tag}", "") for tag in ("groupId", "artifactId", "version"))
         directory = DEBIAN / group.replace(".", "/") / name
         # The others are aliases, such as "debian" and "2.x".
@@ -111,7 +120,7 @@ def members(listing: str) -> set[tuple[str, str]]:
 
 class Pom(unittest.TestCase):
     def test_each_profile_files_the_library_under_its_own_architecture(self) -> None:
-        profiles = ElementTree.parse(HERE / "pom.xml").findall(".//{*}profile")
+        profiles = POM.findall(".//{*}profile")
         found = {each.findtext(".//{*}library.platform"): each.findtext(".//{*}arch") for each in profiles}
         # The values are Java's os.arch, which has two names for x86-64.
         expected = {f"{system}-aarch64": "aarch64" for system in ("linux", "darwin", "win32")}
