@@ -218,7 +218,12 @@ REST = {
         follows="check-platforms test-command",
     ),
     "test-java": over_c('"$PYTHON" bindings/java/test_java.py', "javac maven redis-server postgresql", wants="jdk21"),
-    "test-go": over_c('"$PYTHON" bindings/go/test_go.py', "go pkg-config redis-server postgresql", linux_only=False),
+    "test-go": over_c(
+        '"$PYTHON" bindings/go/test_go.py',
+        "go pkg-config redis-server postgresql",
+        wants="go-routers",
+        linux_only=False,
+    ),
     "test-web-languages": over_c(
         f'WEB_PREFIX="$RATELIMIT_PREFIX" {WEB_TABLE} {" ".join(OVER_C)}', "go pkg-config javac maven"
     ),
@@ -406,7 +411,7 @@ PACKAGES = {
         venv("oldest", "python/requirements-oldest.txt")
         + f'BIN="$CARGO_TARGET_DIR/python/oldest/bin"; {INSTALL_WHEEL}\n'
         + pytest(
-            "-W ignore tests/web/test_{concurrency_limits,django_habits,groups}.py "
+            "-W ignore tests/web/test_{concurrency_limits,django_habits,flask_final_status,groups}.py "
             "tests/web/routes/test_{defaults,django_apis,early_ends,flask_factories,listing}.py "
             # An old FastAPI needs the middleware for a concurrency limit.
             "tests/web/test_methods_and_reset.py -k 'not holds_its_place[False]'"

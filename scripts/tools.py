@@ -72,6 +72,10 @@ TOOLS = {
     "faketime": Tool("libfaketime", probe="ls /usr/lib/*/faketime/libfaketimeMT.so.1"),
     "gcc-arm64": Tool("gcc-aarch64-linux-gnu libc6-dev-arm64-cross", probe="command -v aarch64-linux-gnu-gcc"),
     "go": Tool("golang-go", "go"),
+    "go-routers": Tool(
+        "golang-github-labstack-echo-dev golang-github-gin-gonic-gin-dev golang-github-go-chi-chi-dev",
+        probe="cd /usr/share/gocode/src/github.com && ls -d labstack/echo gin-gonic/gin go-chi/chi",
+    ),
     # jdk21 is on the PATH too, but Maven uses the system's JDK.
     "javac": Tool("default-jdk-headless", "openjdk", f'command -v javac | grep -vF "{JDK_21}"'),
     # Not a later version: from 24 on, `synchronized` does not pin a virtual thread.
