@@ -100,3 +100,15 @@ def test_without_signals_the_status_of_the_view_is_refunded(monkeypatch: pytest.
     monkeypatch.setattr(integration, "HAS_SIGNALS", False)
     assert statuses(app_with(set_status, logins()), "wrong") == [401] * 5
     assert statuses(app_with(set_status, logins(), status=401), "wrong") == [401] * 3 + [429] * 2
+
+
+@needs_signals
+def test_an_application_that_a_hook_renders_its_page_with_refunds_nothing() -> None:
+    pages = app_with(lambda response: response)
+
+    def render(response: flask.Response) -> flask.Response:
+        response.data = flask.Response.from_app(pages, flask.request.environ, buffered=True).data
+        return response
+
+    assert statuses(app_with(render, logins(), status=401), "wrong") == [401] * 3 + [429] * 2
+    assert statuses(app_with(render, logins()), "right") == [200] * 5

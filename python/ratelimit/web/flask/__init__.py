@@ -30,6 +30,8 @@ from ..routes import Route, handler_of, undecorated
 from ._leases import LEASES, hold_during_final_stream, hold_during_stream
 from ._routes import add_command, describe_hook, marks_of, route_of
 
+OWNER = "ratelimit.flask_app"
+"""The key in the WSGI environ of the application that has created the request's exchange."""
 P = ParamSpec("P")
 R = TypeVar("R")
 
@@ -311,8 +313,9 @@ def current(group: Flask | Blueprint | None = None, function: Any = None) -> tup
         exchange.has_sender = exchange.will_flush = True
         exchange.awaits_final_status = HAS_SIGNALS
         after_this_request(functools.partial(add_headers, exchange))
+        app = environ[OWNER] = cast(Any, current_app)._get_current_object()
         if not HAS_SIGNALS:
-            replace_signals(cast(Any, current_app)._get_current_object())
+            replace_signals(app)
     flask_request = FlaskRequest(environ, request)
     flask_request.group, flask_request.function = group, function
     return exchange, flask_request
@@ -333,11 +336,14 @@ def add_headers(exchange: Exchange, response: Response) -> Response:
     return response
 
 
-def apply_refund_if(_: object, response: Response, **__: Any) -> None:
+def apply_refund_if(app: Flask, response: Response, **_: Any) -> None:
     """Receives `request_finished`. The `after_request` hooks run after `add_headers`, and may change the status."""
-    exchange = request.environ.get(NAME)
-    # An application that a view delegates to shares its exchange, and finishes before `add_headers`.
-    if exchange and exchange.may_refund and exchange.awaits_final_status and exchange.is_finalized:
+    environ = request.environ
+    # An application that a view or a hook delegates to shares the exchange, but does not decide the status.
+    if environ.get(OWNER) is not app:
+        return
+    exchange = environ[NAME]
+    if exchange.may_refund and exchange.awaits_final_status and exchange.is_finalized:
         run(exchange.refund_by_final_status(response.status_code, False))
 
 
