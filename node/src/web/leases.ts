@@ -106,7 +106,8 @@ export class Watch {
   add(lease: RequestLease): void {
     this.#leases.push(lease);
     this.#holdsLastByte ||= lease.isShared;
-    this.#update();
+    // If the response has already ended, an update now would release the lease before the adapter calls `during`.
+    queueMicrotask(() => this.#update());
   }
 
   /** Notes that the application will write nothing more. */

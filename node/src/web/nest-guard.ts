@@ -158,9 +158,10 @@ type HijackableReply = Reply & { hijack(): unknown };
 /** Stops the handler of a request that has its response already, or whose client has left. */
 async function drop(response: ServerResponse, reply: HijackableReply | undefined): Promise<never> {
   if (reply === undefined) {
-    // Whatever a guard throws or denies reaches the application's exception filters. On Express, one that responds
-    // again ends the process. So the guard stays pending, and is garbage-collected with its request.
-    if (response.headersSent) return new Promise(() => {});
+    if (response.headersSent) {
+      await new Promise((resolve) => finished(response, resolve));
+      ignoreSecondResponse(response);
+    }
   } else if (hasStarted(response, reply) && !response.writableEnded) {
     // Nest's exception filter would cut off a response that is still being written.
     await new Promise((resolve) => finished(response, resolve));
@@ -168,4 +169,16 @@ async function drop(response: ServerResponse, reply: HijackableReply | undefined
     reply.hijack();
   }
   throw new HttpException("Client Closed Request", CLIENT_CLOSED);
+}
+
+/**
+ * Nest passes every request that a guard or an interceptor stops to the application's exception filters, and awaits
+ * none of them. On Express, one that responds without checking `headersSent` would throw, and so end the process.
+ */
+function ignoreSecondResponse(response: ServerResponse): void {
+  for (const method of ["writeHead", "setHeader", "setHeaders", "appendHeader", "removeHeader"]) {
+    Reflect.set(response, method, () => response);
+  }
+  // A write after the end emits an error.
+  response.on("error", () => {});
 }

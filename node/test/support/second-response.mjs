@@ -68,11 +68,13 @@ const SERVERS = {
   "Nest with afterGuards": nestWith({ afterGuards: true }),
 };
 
-function nestWith(options) {
+/** `onComplete` is called when an interceptor around the limit completes. */
+function nestWith(options, onComplete = () => {}) {
   return async (load, before, limit, handle) => {
     const { Catch, Controller, Get, Module } = await load("@nestjs/common");
-    const { NestFactory } = await load("@nestjs/core");
+    const { APP_INTERCEPTOR, NestFactory } = await load("@nestjs/core");
     const { RateLimitModule } = await load("ratelimit-rs/nest");
+    const { finalize } = await load("rxjs");
     class Routes {
       index() {
         handle();
@@ -87,7 +89,12 @@ function nestWith(options) {
       }
     }
     Catch()(Errors);
-    const metadata = { imports: [RateLimitModule.forRoot({ ...limit, ...options })], controllers: [Routes] };
+    const outer = { intercept: (_, next) => next.handle().pipe(finalize(onComplete)) };
+    const metadata = {
+      imports: [RateLimitModule.forRoot({ ...limit, ...options })],
+      controllers: [Routes],
+      providers: [{ provide: APP_INTERCEPTOR, useValue: outer }],
+    };
     const app = await NestFactory.create(Reflect.decorate([Module(metadata)], class {}), { logger: false });
     app.useGlobalFilters(new Errors()).use((_, response, next) => {
       before(response);
@@ -136,6 +143,23 @@ export function testSecondResponses(load) {
       );
       await expectBody(context, (response) => (current = response), limit, "open");
     });
+  }
+
+  for (const [interruption, [respond, body]] of Object.entries(INTERRUPTIONS)) {
+    for (const [step, limitOf] of Object.entries(LIMITS)) {
+      test(`Nest completes outer interceptors after ${interruption} during ${step}`, async (context) => {
+        let current;
+        const interrupt = () => nextTurn().then(() => void respond(current));
+        const limit = limitOf(interrupt, () => new Error("expected"));
+        const [onComplete, handle] = [context.mock.fn(), context.mock.fn()];
+        const serverOf = nestWith({ afterGuards: true }, onComplete);
+        const app = await served(context, await serverOf(load, (response) => (current = response), limit, handle));
+        assert.equal((await app.ask("/")).body, body);
+        await nextTurn();
+        assert.equal(onComplete.mock.callCount(), 1);
+        assert.equal(handle.mock.callCount(), 0);
+      });
+    }
   }
 
   test("Koa writes no body after a denial has ended its flushed response", async (context) => {

@@ -203,6 +203,46 @@ for (const name of ["Express", "Koa"]) {
   });
 }
 
+for (const [when, wait] of [
+  ["at once", () => {}],
+  ["after the response has closed", (response) => once(response, "close")],
+]) {
+  test(`Koa: acknowledged work that is checked ${when} holds its place until it ends`, async (context) => {
+    const jobs = concurrency(1);
+    let endWork;
+    const work = new Promise((resolve) => (endWork = resolve));
+    const handle = context.mock.fn(() => work);
+    const app = new Koa().use(async (koa, next) => {
+      koa.status = 202;
+      koa.res.end();
+      await wait(koa.res);
+      await next();
+    });
+    const { ask } = await served(context, createServer(app.use(onKoa(jobs, { key })).use(handle).callback()));
+    for (let sent = 0; sent < 3; sent++) assert.equal((await ask("/")).status, 202);
+    assert.equal(handle.mock.callCount(), 1);
+    assert.equal(await jobs.inFlight("ada"), 1);
+    endWork();
+    await nextTurn();
+    await nextTurn();
+    assert.equal(await jobs.inFlight("ada"), 0);
+  });
+}
+
+test("Koa: an asynchronous check keeps the work if the response is ended before next", async (context) => {
+  const app = new Koa().use((koa, next) => {
+    koa.status = 202;
+    koa.res.end();
+    return next();
+  });
+  const handle = context.mock.fn();
+  app.use(onKoa("9/day", { key: () => nextTurn().then(key) })).use(handle);
+  const { ask } = await served(context, createServer(app.callback()));
+  assert.equal((await ask("/")).status, 202);
+  await nextTurn();
+  assert.equal(handle.mock.callCount(), 1);
+});
+
 test("Koa: limits in memory do not stop work that outer middleware leaves running", async (context) => {
   const app = new Koa().use((koa, next) => {
     koa.status = 202;
