@@ -7,7 +7,7 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
-/** Runs the C functions that have no asynchronous form on platform threads, on behalf of virtual threads. */
+/** Runs blocking C functions on platform threads, on behalf of virtual threads. */
 final class BlockingCalls {
     /** The JDK's default cap on carrier threads, which it adds for its own blocking calls. Further calls queue. */
     private static final int MAX_THREADS = 256;
@@ -36,13 +36,9 @@ final class BlockingCalls {
         return thread;
     }
 
-    static <T> CompletableFuture<T> start(Supplier<T> call) {
-        return CompletableFuture.supplyAsync(call, POOL);
-    }
-
     /** Waits for the call as {@link Wait#uninterruptibly} does. */
     static <T> T run(Supplier<T> call) {
-        return Wait.uninterruptibly(start(call));
+        return Wait.uninterruptibly(CompletableFuture.supplyAsync(call, POOL));
     }
 
     /** Like {@link #run}, for a call without a result. */

@@ -97,12 +97,6 @@ final class Library {
     static native int ratelimit_check_or_start(
             long limiter, long key, long cost, Done done, long context, long decision, long ticket);
 
-    static native int ratelimit_refund_or_start(
-            long limiter, long key, long decision, Done done, long context, long ticket);
-
-    static native int ratelimit_undo_or_start(
-            long limiter, long key, long decision, Done done, long context, long ticket);
-
     static native int ratelimit_with_policies(long limiter, long policies, long count, long view);
 
     static native int ratelimit_charge(long limiter, long key, long cost, long nowMs, long decision);

@@ -55,11 +55,6 @@ final class Wait<T> extends CompletableFuture<T> {
         T from(IntFunction<Decision> decisions, int index);
     }
 
-    /** A C function that starts a refund or a rollback. */
-    interface Release {
-        int call(long limiter, long key, long decision, Library.Done done, long context, long ticket);
-    }
-
     /** What to wait for. Its limiters are not freed while something waits for them. */
     record Request<T>(List<NativeLimiter> limiters, long[] costs, Start start, Read<T> read) {}
 
@@ -91,12 +86,6 @@ final class Wait<T> extends CompletableFuture<T> {
                     limiter.address, written, cost, DONE, context, ticket + DECISIONS, ticket);
         };
         return new Request<>(List.of(limiter), new long[] {cost}, start, (decisions, index) -> decisions.apply(0));
-    }
-
-    static Request<Void> forRelease(Release function, NativeLimiter limiter, Key key, Decision decision) {
-        Start start = (scratch, context) -> function.call(
-                limiter.address, key.write(scratch), decision.write(scratch), DONE, context, scratch.result(DECISIONS));
-        return new Request<>(List.of(limiter), new long[0], start, (decisions, index) -> null);
     }
 
     static <T> Wait<T> start(Request<T> request) {

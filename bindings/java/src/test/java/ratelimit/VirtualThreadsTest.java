@@ -69,17 +69,13 @@ class VirtualThreadsTest {
     }
 
     @Test
-    void checksAndRefundsInFlightNeedNoThreads() throws Exception {
+    void checksInFlightNeedNoThreads() throws Exception {
         Limiter large = connected(redis.builder("sliding 300/day"));
-        Decision taken = large.check("bob");
         List<Future<Boolean>> checks = new ArrayList<>();
         long before = poolThreads();
         redis.hold();
         for (int i = 0; i < 400; i++) {
-            checks.add(onVirtualThread(() -> {
-                Refund.start(large, Key.of("bob"), taken);
-                return large.allow("ada");
-            }));
+            checks.add(onVirtualThread(() -> large.allow("ada")));
         }
         redis.assertCarrierIsFree();
         assertTrue(poolThreads() <= before);
@@ -126,7 +122,7 @@ class VirtualThreadsTest {
         Limiter fixed = connected(redis.builder("sliding 5/day").clock(Clock.fixed(now, ZoneOffset.UTC)));
         Decision decision = unpinned(() -> fixed.check("ada"));
         assertEquals(now, decision.at());
-        unpinned(Executors.callable(() -> Refund.start(fixed, ADA, decision).await()));
+        unpinned(() -> fixed.refund(ADA, decision));
         assertEquals(5, fixed.remaining(ADA));
     }
 

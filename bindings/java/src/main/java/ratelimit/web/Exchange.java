@@ -86,9 +86,9 @@ final class Exchange {
     }
 
     /** Applies each filter's refundIf to the handler's response. */
-    void settle(HttpServletResponse response, boolean awaitsStore) {
+    void settle(HttpServletResponse response, boolean holdsMonitor) {
         for (Charge charge : closeHeld()) {
-            charge.filter.refund(charge, response, awaitsStore);
+            charge.filter.refund(charge, response, holdsMonitor);
         }
     }
 

@@ -23,7 +23,6 @@ import ratelimit.LimitedResponse;
 import ratelimit.Limiter;
 import ratelimit.LimiterClosedException;
 import ratelimit.RateLimitException;
-import ratelimit.Refund;
 import ratelimit.web.FilterBuilder.OnMissingKey;
 
 /**
@@ -44,12 +43,14 @@ public final class RateLimitFilter implements Filter {
     private final Limiter limiter;
     private final FilterBuilder options;
     private final AttachedLimit attached;
+    private final RefundHandoff handoff;
     private final Set<String> warned = ConcurrentHashMap.newKeySet();
     private final DryRunLog dryRunLog = new DryRunLog();
 
     RateLimitFilter(Limiter limiter, FilterBuilder options) {
         this.limiter = limiter;
         this.options = options;
+        handoff = new RefundHandoff(limiter);
         attached = new AttachedLimit(
                 limiter.policies(), options.names, options.fields, options.saturatedStatus, null);
         warn(LimitedResponse.of(List.of(attached), List.of()).warning());
@@ -96,7 +97,7 @@ public final class RateLimitFilter implements Filter {
         if (request.isAsyncStarted()) {
             request.getAsyncContext().addListener(new Settle(exchange, httpResponse));
         } else {
-            exchange.settle(httpResponse, true);
+            exchange.settle(httpResponse, false);
         }
     }
 
@@ -211,7 +212,7 @@ public final class RateLimitFilter implements Filter {
             return false;
         }
         try {
-            Refund.startUndo(charge.view, charge.key, charge.decision).await();
+            charge.view.undo(charge.key, charge.decision);
             return true;
         } catch (RuntimeException error) {
             warnOfFailedRefund(error);
@@ -220,14 +221,25 @@ public final class RateLimitFilter implements Filter {
     }
 
     /** Refunds if the handler's response passes refundIf. */
-    void refund(Charge charge, HttpServletResponse response, boolean awaitsStore) {
+    void refund(Charge charge, HttpServletResponse response, boolean holdsMonitor) {
         try {
-            if (options.refundIf != null && options.refundIf.test(response)) {
-                Refund refund = Refund.start(charge.view, charge.key, charge.decision);
-                if (awaitsStore) {
-                    refund.await();
-                }
+            // Always on this thread: the server recycles the response afterwards.
+            if (options.refundIf == null || !options.refundIf.test(response)) {
+                return;
             }
+            if (holdsMonitor && handoff.isNeeded(charge.view)) {
+                RefundHandoff.start(() -> refundOrWarn(charge));
+            } else {
+                charge.view.refund(charge.key, charge.decision);
+            }
+        } catch (RuntimeException error) {
+            warnOfFailedRefund(error);
+        }
+    }
+
+    private void refundOrWarn(Charge charge) {
+        try {
+            charge.view.refund(charge.key, charge.decision);
         } catch (RuntimeException error) {
             warnOfFailedRefund(error);
         }
@@ -277,7 +289,7 @@ public final class RateLimitFilter implements Filter {
         @Override
         public void onComplete(AsyncEvent event) {
             // Tomcat holds a monitor while it calls this, so a virtual thread that waited here would be pinned.
-            exchange.settle(response, false);
+            exchange.settle(response, true);
         }
 
         @Override

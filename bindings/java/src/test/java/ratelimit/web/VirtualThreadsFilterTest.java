@@ -2,6 +2,7 @@ package ratelimit.web;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 import static ratelimit.HeldRedis.result;
 
 import jakarta.servlet.AsyncContext;
@@ -15,6 +16,7 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.file.Path;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.logging.Level;
 import java.util.logging.Logger;
@@ -24,6 +26,7 @@ import org.apache.catalina.startup.Tomcat;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 import ratelimit.HeldRedis;
@@ -132,6 +135,43 @@ class VirtualThreadsFilterTest {
         redis.release();
         assertEquals(200, result(response).statusCode());
         assertEquals(5, limiter.remaining("ada"));
+    }
+
+    @Test
+    @Timeout(HeldRedis.TIMEOUT_SECONDS)
+    void aFailedRefundAfterAnAsyncResponseWarns() throws Exception {
+        CompletableFuture<String> warning = new CompletableFuture<>();
+        Filter filter = RateLimitFilter.builder(limiter)
+                .key(ADA)
+                .refundIfResponse(response -> true)
+                .onWarning(warning::complete)
+                .build();
+        // The first refund caches the kind of store, so the second one fails only after its handoff.
+        Filter closing = (request, response, chain) -> {
+            if (request.getParameter("close") != null) {
+                limiter.close();
+            }
+            chain.doFilter(request, response);
+        };
+        Future<HttpResponse<Void>> first = send("/async", filter, closing);
+        URI uri = URI.create(result(first).uri() + "?close=1");
+        while (limiter.remaining("ada") < 5) {
+            assertFalse(warning.isDone());
+            Thread.sleep(1);
+        }
+        HttpClient.newHttpClient().send(HttpRequest.newBuilder(uri).build(), HttpResponse.BodyHandlers.discarding());
+        assertTrue(result(warning).startsWith("refund_failed: "));
+    }
+
+    @Test
+    void onlyANetworkRefundOnAVirtualThreadIsHandedOff() throws Exception {
+        Limiter memory = new Limiter("5/day");
+        assertFalse(new RefundHandoff(limiter).isNeeded(limiter));
+        assertTrue(result(HeldRedis.onVirtualThread(() -> new RefundHandoff(limiter).isNeeded(limiter))));
+        RefundHandoff handoff = new RefundHandoff(memory);
+        assertFalse(result(HeldRedis.onVirtualThread(() -> handoff.isNeeded(memory))));
+        assertFalse(result(HeldRedis.onVirtualThread(() -> handoff.isNeeded(memory.withLimits("2/day")))));
+        assertTrue(result(HeldRedis.onVirtualThread(() -> handoff.isNeeded(limiter))));
     }
 
     @Test
