@@ -99,11 +99,6 @@ impl<C> Groups<C> {
         self.0.iter().any(|group| group.is_working(steady_ms))
     }
 
-    /// Returns whether another renewer holds a lease. One without may be on an event loop that has just stopped.
-    pub(super) fn has_successor(&self, poll: RenewerPoll) -> bool {
-        self.0.iter().any(|group| group.has_other_renewer(poll) && !group.claims.is_empty())
-    }
-
     /// Returns whether no group before the renewer's own has a working renewer.
     pub(super) fn is_first(&self, poll: RenewerPoll) -> bool {
         !self.0.iter().take_while(|group| group.loop_id != poll.loop_id).any(|group| group.has_other_renewer(poll))

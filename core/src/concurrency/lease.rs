@@ -61,7 +61,8 @@ impl Lease {
     /// another.
     ///
     /// An event loop can be closed right after its job. So the call ends with the loop's last lease, once the store has
-    /// confirmed its releases or another loop's call resends them. The `loop_id` 0 is for a thread, and means `renew`.
+    /// confirmed its releases, unless a failed release has to be resent. If the call is dropped, those of other loops
+    /// take over. The `loop_id` 0 is for a thread, and means `renew`.
     ///
     /// `max_in_flight` is for a client with few connections, and caps the renewals of all event loops together. Further
     /// ones wait in the schedule, where they neither time out nor delay other calls.

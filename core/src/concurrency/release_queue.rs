@@ -85,12 +85,12 @@ impl Releases {
 
     /// Returns whether a release keeps the renewer of an event loop from ending.
     ///
-    /// One that is in flight needs the renewer of its own loop, in case it fails. Any other has to be resent, so it needs
-    /// this renewer unless that `has_successor`.
-    pub(super) fn need_renewer(&self, loop_id: u64, has_successor: bool, now_ms: u64) -> bool {
-        self.0.lock().entries.values().any(|entry| match entry.state {
-            Delivery::InFlight { until_ms } if now_ms < until_ms => entry.release.loop_id == loop_id,
-            _ => !has_successor,
+    /// One that is in flight needs the renewer of its own loop, in case it fails. One that has to be resent keeps every
+    /// renewer, because nobody knows which of their loops will last.
+    pub(super) fn need_renewer(&self, loop_id: u64, now_ms: u64) -> bool {
+        self.0.lock().entries.values().any(|entry| {
+            let is_in_flight = matches!(entry.state, Delivery::InFlight { until_ms } if now_ms < until_ms);
+            !is_in_flight || entry.release.loop_id == loop_id
         })
     }
 

@@ -62,8 +62,6 @@ impl ReleaseRequest {
             let state = if self.was_sent() { Delivery::Due { since_ms } } else { Delivery::Postponed { since_ms } };
             self.schedule.releases.retry(self.release.number, state);
             self.schedule.forget_when_freed(self.release.number, &mut self.request);
-            // The renewer of the lease may now leave the release to another one.
-            self.schedule.wake_ending();
         } else {
             self.schedule.forget_release(self.release.number);
         }

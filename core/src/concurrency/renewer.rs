@@ -119,7 +119,6 @@ impl Renewer {
         let next_ms = groups.next(poll).map(|(due_ms, _)| due_ms);
         let room = self.max_in_flight - in_flight.len();
         let is_full = next_ms.is_some_and(|due_ms| groups.used_by_others(poll, due_ms) >= room);
-        let has_successor = groups.has_successor(poll);
         let group = groups.of(poll.loop_id);
         group.in_flight = in_flight.len();
 
@@ -129,13 +128,13 @@ impl Renewer {
         let is_idle = next_ms.is_none() && in_flight.is_empty() && steady_ms >= self.stays_until_ms;
         // A store with timers resends releases in a background task of its own.
         let has_releases = !pool.store.has_timers() && !schedule.releases.is_empty();
-        let must_resend = || has_releases && schedule.releases.need_renewer(poll.loop_id, has_successor, steady_ms);
+        let must_resend = || has_releases && schedule.releases.need_renewer(poll.loop_id, steady_ms);
         if is_idle && !self.resender.has_in_flight() && !must_resend() {
             // The caller still has this waker, so dropping the copy under the lock frees nothing.
             group.waker = None;
             self.has_ended = true;
             drop(groups);
-            // Another renewer takes over the resends.
+            // Releases of other loops are in flight. If this renewer was the one that resends, another must take over.
             if has_releases {
                 schedule.wake();
             }

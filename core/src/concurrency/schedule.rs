@@ -99,7 +99,7 @@ impl Schedule {
     }
 
     /// Wakes the renewers that may have nothing left to do, so that they end before their request or event loop does.
-    pub(super) fn wake_ending(&self) {
+    fn wake_ending(&self) {
         let wakers: Vec<_> = self.groups.lock().ending_wakers().cloned().collect();
         for waker in wakers {
             waker.wake();

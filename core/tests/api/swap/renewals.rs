@@ -163,28 +163,20 @@ fn a_renewer_does_not_wait_for_the_release_of_another_event_loop() {
 }
 
 #[test]
-fn a_failed_release_is_handed_over_and_the_last_renewer_stays_to_resend_it() {
-    let mut jobs = Jobs::new(8);
-    let (mut first, mut second) = (jobs.hold("ada", 1).unwrap(), jobs.hold("bob", 2).unwrap());
-    let mut release = jobs.release();
-    jobs.fail(&mut release);
-    assert!(has_ended(&mut second));
-    let mut release = jobs.release();
-    jobs.confirm(&mut release);
-    assert_eq!((jobs.poll(&mut first), jobs.process.in_flight()), (1, vec!["load bob".into()]));
-    jobs.confirm(&mut first);
-    assert!(jobs.acquire("bob").is_some());
-}
-
-#[test]
-fn a_failed_release_is_not_handed_to_a_renewer_without_leases() {
-    let mut jobs = Jobs::new(8);
-    let (_stopped, mut second) = (jobs.hold("ada", 1).unwrap(), jobs.hold("bob", 2).unwrap());
-    for _ in 0..2 {
+fn a_failed_release_is_resent_whichever_event_loop_closes() {
+    for closed in 0..2 {
+        let mut jobs = Jobs::new(8);
+        let mut renewers = vec![jobs.hold("ada", 1).unwrap(), jobs.hold("bob", 2).unwrap()];
         let mut release = jobs.release();
         jobs.fail(&mut release);
+        assert!(!has_ended(&mut renewers[1]));
+        let mut release = jobs.release();
+        jobs.confirm(&mut release);
+        drop(renewers.remove(closed));
+        assert_eq!((jobs.poll(&mut renewers[0]), jobs.process.in_flight()), (1, vec!["load bob".into()]));
+        jobs.confirm(&mut renewers[0]);
+        assert!(jobs.acquire("bob").is_some());
     }
-    assert!(!has_ended(&mut second));
 }
 
 #[test]
