@@ -248,11 +248,11 @@ FINAL_STATUSES = [
     ),
     Row(
         "final-status-late-nested",
-        [hourly(5, name="outer", refund_if="always"), hourly(4, name="inner", cost=2, refund_if="success")],
+        [hourly(5, name="site", refund_if="always"), hourly(4, name="login", cost=2, refund_if="success")],
         [
-            Step(401, LATE_FAILURE, fields=shown(("outer", 5, 4), ("inner", 4, 2))),
-            Step(401, LATE_FAILURE, fields=shown(("outer", 5, 4), ("inner", 4, 0))),
-            Step(429, LATE_FAILURE, fields=shown(("outer", 5, 5), ("inner", 4, 0)) | WAIT),
+            Step(401, LATE_FAILURE, fields=shown(("site", 5, 4), ("login", 4, 2))),
+            Step(401, LATE_FAILURE, fields=shown(("site", 5, 4), ("login", 4, 0))),
+            Step(429, LATE_FAILURE, fields=shown(("site", 5, 5), ("login", 4, 0)) | WAIT),
         ],
     ),
     Row(
