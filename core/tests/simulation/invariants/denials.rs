@@ -35,7 +35,8 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         if !decision.is_allowed() && decision.decided_by == DecidedBy::Store {
             let memory_ms = if decision.degraded { u64::MAX } else { options.refusal_memory_ms };
             let is_cause = |source: &Request| {
-                source.denial().is_some_and(|denial| {
+                let of_charge = denial_after_charge(source).filter(|_| decision.degraded);
+                source.denial().or(of_charge).is_some_and(|denial| {
                     let is_young = call.started.ms < source.sent.ms + memory_ms.min(denial.retry_after_ms.unwrap());
                     source.read < call.ended
                         && (source.call == call.id || (is_young && !is_lifted(history, source, call.started)))
@@ -122,9 +123,19 @@ fn check_degraded(history: &History<'_>, made: Delivery<'_>, violations: &mut Vi
     }
 }
 
+/// Returns the denial that a check would get, if the process has read that this charge used the key's last permit.
+fn denial_after_charge(source: &Request) -> Option<Decision> {
+    let is_charge = matches!(source.operation, Operation::Charge { .. }) && source.is_confirmed();
+    let mut denial = source.decision().filter(|it| is_charge && it.is_allowed() && it.remaining == 0)?;
+    denial.kind = Kind::Denied;
+    denial.cost = 1;
+    denial.retry_after_ms = Some(denial.reset_after_ms);
+    Some(denial)
+}
+
 /// Returns whether the process has learned, after a denial and before `now`, that the denial no longer holds.
 pub(super) fn is_lifted(history: &History<'_>, source: &Request, now: Stamp) -> bool {
-    let (slot, denial) = (source.slot().unwrap(), source.decision().unwrap());
+    let (slot, denial) = (source.slot().unwrap(), denial_after_charge(source).or(source.decision()).unwrap());
     let shows_permits = |later: &Request| match (later.usage, later.reply) {
         (Some(usage), _) => {
             usage.policy == denial.policy && !usage.blocked && denial.limit.saturating_sub(usage.used) >= denial.cost
