@@ -55,14 +55,14 @@ final class NativeLimiter {
 
     /**
      * Returns whether a blocking C function would pin a virtual thread to its carrier for a round trip. The thread must
-     * then wait in Java. A method that hands itself to {@link BlockingCalls} gets false there.
+     * then wait in Java. On a thread of {@link BlockingCalls} this is false, so a method can call itself there.
      */
     boolean wouldPin() {
         return hasNetworkStore && VirtualThreads.isCurrent();
     }
 
     Decision check(Key key, long cost, long nowMs) {
-        // The asynchronous function takes no time.
+        // The asynchronous function has no parameter for the time.
         if (wouldPin() && nowMs == Library.NOW) {
             return Wait.uninterruptibly(Wait.startInternal(Wait.forCheck(this, key, cost)));
         }

@@ -106,6 +106,9 @@ public final class FilterBuilder implements Cloneable {
      *
      * <p>The refund runs in the request's thread after the servlet has returned, or when an asynchronous response is
      * complete. A servlet that throws gets no refund.
+     *
+     * <p>After an asynchronous response, a virtual thread sends a refund to a network store in the background. Tomcat
+     * holds a monitor at that point, so waiting would pin the thread.
      */
     public FilterBuilder refundIf(IntPredicate test) {
         return refundIfResponse(test == null ? null : response -> test.test(response.getStatus()));
