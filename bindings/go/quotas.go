@@ -14,7 +14,11 @@ import (
 // so you can create one per request.
 //
 // The policy string must have the same algorithms and windows, in the same order. The limit of a window can be higher,
-// lower or 0. A token bucket cannot change.
+// lower or 0.
+//
+// A token bucket can have another capacity, and any rate that is at least the limiter's and a whole number of permits
+// per the limiter's period. Used permits stay used, and refill at the rate of the view that you call. Use one rate per
+// key at a time: a call through a faster view refills the key for all views. In a cluster, a bucket cannot change.
 func (l *Limiter) WithLimits(limits string) (*Limiter, error) {
 	policies, err := ParsePolicies(limits)
 	if err != nil {
@@ -24,7 +28,7 @@ func (l *Limiter) WithLimits(limits string) (*Limiter, error) {
 }
 
 // WithPolicies returns a view: a limiter that applies these policies to the same counters. They must have the same
-// algorithms and windows, in the same order, and a token bucket cannot change. See [Limiter.WithLimits].
+// algorithms and windows, in the same order. See [Limiter.WithLimits].
 func (l *Limiter) WithPolicies(policies []Policy) (*Limiter, error) {
 	if l.original != nil {
 		return l.original.WithPolicies(policies)

@@ -47,6 +47,11 @@ pub enum Field {
     OnMissingKey,
 }
 
+/// Begins the second line of a value, if a view's bucket does not fit.
+const NEAREST: &str = "nearest that fits is ";
+/// A message shows at most this many bytes of a value.
+const MAX_SHOWN_BYTES: usize = 300;
+
 const U32_MAX: u64 = u32::MAX as u64;
 pub(crate) const MAX_NOW_MS: u64 = (1 << 52) - 1;
 pub(crate) const MAX_WINDOW_MS: u64 = 366 * 24 * 60 * 60 * 1000;
@@ -198,7 +203,7 @@ pub enum Error {
     Malformed {
         /// The field.
         field: Field,
-        /// The value as it was given.
+        /// The value as it was given. If a view's bucket does not fit, a second line names the nearest that do.
         value: String,
         /// The rule that the value must satisfy.
         rule: &'static str,
@@ -226,6 +231,12 @@ impl Error {
     #[inline(never)]
     pub(crate) fn malformed_text(field: Field, value: &str, rule: &'static str) -> Error {
         Error::malformed(field, value, rule)
+    }
+
+    /// Creates the error for a view with a bucket that does not fit. `rule` is static and the variant cannot get another
+    /// field, so the `nearest` valid buckets follow the value.
+    pub(crate) fn bucket_does_not_fit(view: &str, rule: &'static str, nearest: &str) -> Error {
+        Error::Malformed { field: Field::Policies, value: [view, "\n", NEAREST, nearest].concat(), rule }
     }
 
     /// Returns the numeric error code, which is stable across languages and versions.
@@ -295,10 +306,14 @@ impl Error {
         match self {
             // A policy string has periods such as 30s, so a field name in milliseconds would confuse.
             Error::OutOfRange { field: Field::WindowMs, value, offset: Some(_) } => {
-                fill(f, "the window is * ms, must be from 1 ms to 366 days", &[value])?;
+                fill(f, "the window is * ms, must be from 1 ms to 366 days", &[&shortened(value, MAX_SHOWN_BYTES)])?;
             }
             Error::OutOfRange { field: Field::RefillPeriodMs, value, offset: Some(_) } => {
-                fill(f, "the refill period is * ms, must be from 1 ms to 366 days", &[value])?;
+                fill(
+                    f,
+                    "the refill period is * ms, must be from 1 ms to 366 days",
+                    &[&shortened(value, MAX_SHOWN_BYTES)],
+                )?;
             }
             Error::OutOfRange { field, value, .. } => {
                 write_range(f, "* is *, must be from * to *", *field, value)?;
@@ -333,9 +348,13 @@ impl Error {
                 write_range(f, "* is *, must be an integer from * to *", *field, value)?;
             }
             Error::Malformed { field, value, rule } => {
+                let (value, nearest) = split_nearest(value);
                 fill(f, "* is ", &[field.name()])?;
-                write_quoted(f, value)?;
+                write_quoted(f, &shortened(value, MAX_SHOWN_BYTES))?;
                 fill(f, ", must be *", &[rule])?;
+                if let Some(nearest) = nearest {
+                    fill(f, "; the *", &[nearest])?;
+                }
             }
         }
         match self.offset() {
@@ -360,6 +379,26 @@ impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write_to(f)
     }
+}
+
+/// Splits off the second line that [`Error::bucket_does_not_fit`] has added to a value.
+fn split_nearest(value: &str) -> (&str, Option<&str>) {
+    match value.split_once(['\n']) {
+        Some((view, nearest)) if nearest.starts_with(NEAREST) => (view, Some(nearest)),
+        _ => (value, None),
+    }
+}
+
+/// Returns a text for a message, without its middle if it is longer than `max_bytes`. It can come from a user's input,
+/// and ends up in logs.
+#[must_use]
+pub fn shortened(text: &str, max_bytes: usize) -> String {
+    if text.len() <= max_bytes {
+        return text.into();
+    }
+    let head = (0..=max_bytes / 2).rev().find_map(|end| text.get(..end));
+    let tail = (text.len() - max_bytes / 2..=text.len()).find_map(|start| text.get(start..));
+    [head.unwrap_or_default(), "...", tail.unwrap_or_default()].concat()
 }
 
 /// Returns whether a value is a count, and not a negative number or one that a C caller has cast to 64 unsigned bits.
@@ -395,7 +434,7 @@ fn fill_numbers(f: &mut impl fmt::Write, template: &str, numbers: [u64; 2]) -> f
 
 fn write_range(f: &mut impl fmt::Write, template: &str, field: Field, value: &str) -> fmt::Result {
     let (min, max) = (Decimal::of(field.min()), Decimal::of(field.max()));
-    fill(f, template, &[field.name(), value, min.as_str(), max.as_str()])
+    fill(f, template, &[field.name(), &shortened(value, MAX_SHOWN_BYTES), min.as_str(), max.as_str()])
 }
 
 /// Writes a quoted, escaped string.

@@ -63,6 +63,7 @@ mod store_only;
 mod sync;
 mod table;
 mod usage;
+mod view;
 
 #[cfg(feature = "std")]
 pub use all::consume_all_blocking;

@@ -9,6 +9,7 @@ pub use apply::apply_in_memory;
 pub use warning::warn_when_full;
 
 use crate::algorithm::Back;
+use crate::algorithm::validate;
 use crate::clock::{Clock, Time};
 use crate::config::Config;
 use crate::decision::Decision;
@@ -91,7 +92,7 @@ impl Limiter {
     pub fn from_config(config: Config) -> Result<Limiter, Error> {
         let Config { policies, max_identities, clock, max_waiters, lockout_ms } = config;
         let queue = Queue::new(max_waiters);
-        let tables = Tables::new(&policies, max_identities, lockout_ms, &queue, None)?;
+        let tables = Tables::new(validate(&policies)?, max_identities, lockout_ms, &queue, None, false)?;
         #[cfg(feature = "std")]
         clock.add_sleepers(&queue);
         Ok(Limiter { original: policies.as_slice().into(), policies, max_identities, clock, tables, queue })

@@ -1,39 +1,10 @@
-//! Rules for views, blocks and lockouts that all stores share.
+//! Rules for blocks and lockouts that all stores share.
 
-use crate::algorithm::validate;
 use crate::decimal::Decimal;
 use crate::decision::{DecidedBy, Decision, Kind};
 use crate::error::{Error, Field, MAX_WINDOW_MS};
-use crate::policy::{Policy, stack_text};
 
 const LOCKOUT_RULE: &str = "an integer from 1 to 31622400000 (366 days) as lockout_ms; leave it out for no lockout";
-
-/// The limit of each policy. Views of one limiter differ in nothing else.
-pub(crate) type Limits = [u32; 4];
-
-pub(crate) fn limits_of(policies: &[Policy]) -> Limits {
-    core::array::from_fn(|index| policies.get(index).and_then(|it| it.data().limit.try_into().ok()).unwrap_or(0))
-}
-
-/// Validates the policies of a view.
-pub(crate) fn validate_view(view: &[Policy], original: &[Policy]) -> Result<(), Error> {
-    validate(view)?;
-    let pairs = || view.iter().map(Policy::data).zip(original.iter().map(Policy::data));
-    let rule = if pairs().any(|(a, b)| a.refill.is_some() && b.refill.is_some() && a != b) {
-        "written with the limiter's own bucket, because only windows can change; use a limiter for each bucket"
-    } else if view
-        .iter()
-        .zip(original)
-        .any(|pair| matches!(pair, (Policy::FixedWindow { .. }, Policy::SlidingWindow { .. })))
-    {
-        "a sliding window where the limiter has one; write sliding before the number"
-    } else if view.len() != original.len() || pairs().any(|(a, b)| (a.number, a.window_ms) != (b.number, b.window_ms)) {
-        "the limiter's own text with other numbers of permits: the same algorithms and windows, in the same order"
-    } else {
-        return Ok(());
-    };
-    Err(Error::malformed_text(Field::Policies, &stack_text(view), rule))
-}
 
 /// Validates the length of a block.
 pub(crate) fn validate_block(ms: u64) -> Result<u64, Error> {

@@ -12,8 +12,8 @@ use crate::decision::Decision;
 use crate::error::{Error, Field};
 use crate::operation::{Operation, Reply};
 use crate::policy::Policy;
-use crate::quota::validate_view;
 use crate::usage::Usage;
+use crate::view::{Limits, is_faster, validate_view};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -41,6 +41,7 @@ pub struct Records {
     /// The policies that records are written for. A view has those of its original.
     original: Arc<[Policy]>,
     algorithm: Upto4,
+    is_faster_view: bool,
 }
 
 /// Why an operation on a record failed.
@@ -85,17 +86,30 @@ impl Records {
     /// If there are no policies or more than four, or a number is out of range.
     pub fn new(policies: &[Policy]) -> Result<Records, Error> {
         let algorithm = Stack::new(validate(policies)?);
-        Ok(Records { policies: policies.into(), original: policies.into(), algorithm })
+        Ok(Records { policies: policies.into(), original: policies.into(), algorithm, is_faster_view: false })
     }
 
-    /// Returns a view that reads and writes the same records but applies different window limits.
+    /// Returns a view that reads and writes the same records but applies different limits. See
+    /// [`Limiter::with_limits`](crate::Limiter::with_limits).
     ///
     /// # Errors
-    /// If a value is out of range, or anything but window limits differs.
+    /// If a value is out of range, the algorithms or windows differ, or a bucket does not fit.
     pub fn with_policies(&self, policies: &[Policy]) -> Result<Records, Error> {
-        validate_view(policies, &self.original)?;
-        let algorithm = Stack::new(validate(policies)?);
-        Ok(Records { policies: policies.into(), original: Arc::clone(&self.original), algorithm })
+        let algorithm = Stack::new(validate_view(policies, &self.original)?);
+        let is_faster_view = is_faster(policies, &self.original);
+        Ok(Records { policies: policies.into(), original: Arc::clone(&self.original), algorithm, is_faster_view })
+    }
+
+    /// Returns whether this is a view with a faster bucket, whose writes can bring a record's expiry forward.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn is_faster_view(&self) -> bool {
+        self.is_faster_view
+    }
+
+    pub(crate) fn limits(&self) -> Limits {
+        Limits::of(&self.policies, &self.original)
     }
 
     /// Checks `cost` permits against a record, and takes them if allowed and `take` is true. Pass an empty `record` for

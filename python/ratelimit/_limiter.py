@@ -106,9 +106,13 @@ class Limiter(_ratelimit.Limiter, Handle):
         Each window must keep its length, start day, offset and step. Its limit can be higher, lower or 0. A sliding
         window logs its grants, so a key needs as much memory as its highest view allows.
 
+        A token bucket can have another capacity, and any rate that is at least the limiter's and a whole number of
+        permits per the limiter's period. Used permits stay used, and refill at the rate of the view that you call. Use
+        one rate per key at a time: a call through a faster view refills the key for all views.
+
         Args:
             policies: The view's policy string, `Policy` or list of policies. Algorithms, windows and their order must
-                match this limiter's, and a token bucket must be identical.
+                match this limiter's.
 
         Raises:
             ValueError: The policies are not compatible with this limiter's.

@@ -105,9 +105,14 @@ class SharedLimiter(Handle):
         view shares this limiter's keys, `stats`, waiters and options. Call it per request: views are cached by their
         policy string, so it can return the same object again.
 
+        A token bucket can have another capacity, and any rate that is at least the limiter's and a whole number of
+        permits per the limiter's period. Used permits stay used, and refill at the rate of the view that you call. Use
+        one rate per key at a time: a call through a faster view refills the key for all views. In a cluster, a bucket
+        cannot change.
+
         Args:
             policies: The view's policy string, `Policy` or list of policies. Algorithms, windows and their order must
-                match this limiter's, and a token bucket must be identical.
+                match this limiter's.
 
         Raises:
             ValueError: The policies are not compatible with this limiter's.

@@ -10,7 +10,7 @@ Waits are counted from `now`; the limiter adds the time between the caller's tim
 A charge or a view with a higher limit can bring the use above the limit. A bucket's level is then negative.
 """
 
-from policy import MAX_BUCKET_UNITS, MAX_U32
+from policy import MAX_BUCKET_UNITS, MAX_U32, permits_per_period
 
 
 def ceil_div(a, b):
@@ -122,6 +122,57 @@ class TokenBucket:
 
     def release(self, level, clock, now, at_ms, cost):
         """Gives back for a settlement: as if the permits had just been taken."""
+        return self.give_back(level, clock, now, now, cost)
+
+
+class BucketView:
+    """A bucket with another capacity or rate than the limiter's `own`, over the levels that the limiter stores.
+
+    The used permits are the same for both, so their levels differ by the difference of their capacities.
+    """
+
+    def __init__(self, policy: dict, own: dict) -> None:
+        self.own = TokenBucket(own)
+        self.bucket = TokenBucket(
+            {**own, "capacity": policy["capacity"], "refill": int(permits_per_period(policy, own))}
+        )
+        self.limit, self.period = self.bucket.limit, self.bucket.period
+        self.is_faster = self.bucket.refill > self.own.refill
+        self.more = self.bucket.full - self.own.full
+
+    def fresh(self):
+        return self.own.fresh()
+
+    def at(self, level, clock, now):
+        return self.bucket.at(level + self.more, clock, now) - self.more
+
+    def usage(self, level, now):
+        return self.bucket.usage(level + self.more, now)
+
+    def remaining(self, level):
+        return self.bucket.remaining(level + self.more)
+
+    def take(self, level, now, cost):
+        return self.bucket.take(level + self.more, now, cost) - self.more
+
+    def retry_wait(self, level, now, cost):
+        return self.bucket.retry_wait(level + self.more, now, cost)
+
+    def reset_wait(self, level, now):
+        return self.bucket.reset_wait(level + self.more, now)
+
+    def ends_at(self, level, clock):
+        """A row is needed until the slowest rate has filled it."""
+        return self.own.ends_at(level, clock)
+
+    def cut(self, level, now):
+        return level
+
+    def give_back(self, level, clock, now, at_ms, cost):
+        level, back = self.bucket.give_back(level + self.more, clock, now, at_ms, cost)
+        return level - self.more, back
+
+    def release(self, level, clock, now, at_ms, cost):
         return self.give_back(level, clock, now, now, cost)
 
 

@@ -7,6 +7,7 @@
     generate.py --waiting SEED COUNT  the same for worlds with calls that wait, without counts
     generate.py --quotas SEED COUNT  the same for worlds with views, charges, blocks and check_all
     generate.py --calendars SEED COUNT  the same as --quotas, with calendars, steps and usage
+    generate.py --buckets SEED COUNT  the same as --quotas, with views of token buckets and usage
     generate.py --leases SEED COUNT  the same for leases with IDs
 
 Needs Python 3.10 or newer and nothing else.
@@ -35,6 +36,7 @@ from leases.case import lease_schema
 from leases.traffic import random_leases
 from over_http.cases import CALENDAR_THEMES, CONCURRENCY_THEMES, PAUSE_THEMES
 from over_http.cases import THEMES as HTTP_THEMES
+from quotas.bucket_traffic import random_buckets
 from quotas.calendar_traffic import random_calendars
 from quotas.cases import THEMES as QUOTA_THEMES
 from quotas.traffic import random_quotas
@@ -48,6 +50,7 @@ STREAMS = {
     "--waiting": functools.partial(random_waiting, jumps=True),
     "--quotas": random_quotas,
     "--calendars": random_calendars,
+    "--buckets": random_buckets,
     "--leases": random_leases,
 }
 

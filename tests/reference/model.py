@@ -6,7 +6,7 @@ a clock is not part of the model. A decision has the field `blocked` only where 
 """
 
 import saved
-from algorithms import ALGORITHMS
+from algorithms import ALGORITHMS, BucketView
 from bucket_rate import in_effect
 from identity import row_key
 from policy import DEFAULT_MAX_IDENTITIES, MAX_BLOCK_MS, MAX_NOW_MS, MAX_U32
@@ -60,10 +60,18 @@ class Limiter:
         self.clear()
 
     def with_limits(self, policies: list[dict]) -> "Limiter":
-        judge_view([in_effect(policy) for policy in policies], self.configuration)
+        policies = [in_effect(policy) for policy in policies]
+        judge_view(policies, self.configuration)
         view = Limiter(policies)
         view.__dict__ = self.__dict__
+        for index, (policy, own) in enumerate(zip(policies, self.configuration)):
+            if policy["algorithm"] == "token_bucket" and policy != own:
+                view.policies[index] = BucketView(policy, own)
         return view
+
+    def bucket_views(self) -> list[BucketView]:
+        """Returns the buckets that differ from the limiter's own."""
+        return [policy for policy in self.policies if isinstance(policy, BucketView)]
 
     # Decisions
 
@@ -137,6 +145,9 @@ class Limiter:
 
     def _saturated(self, key: dict, now_ms: int, cost: int) -> dict | None:
         """Runs the sweeps that a call starts, and returns the refusal of a key that finds no room."""
+        if any(bucket.is_faster for bucket in self.bucket_views()):
+            # Like a refund, a call at a faster rate can bring the end of a row forward.
+            self.first_end = self.full_sweep
         self._sweep_if_due(now_ms)
         if row_key(key) in self.rows or self._has_room(now_ms):
             return None

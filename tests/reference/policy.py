@@ -10,6 +10,8 @@ Only a policy string makes a fixed window with a `calendar`, whose `window_ms` i
 window with a `step_ms`. Vectors hold those as strings.
 """
 
+from fractions import Fraction
+
 from periods import LONGEST_DAYS, Calendar
 from refusal import BUCKET_TOO_LARGE, MALFORMED, NOT_AN_INTEGER, NOT_WHOLE_MILLISECONDS
 from refusal import OUT_OF_RANGE, POLICY_COUNT, SLIDING_LOG_TOO_LONG, Refused
@@ -97,10 +99,30 @@ def judge_config(policies, max_identities):
 
 
 def judge_view(policies: list[dict], original: list[dict]) -> None:
-    """Refuses a view that differs from its limiter in more than the limits of windows."""
+    """Refuses a view with other algorithms or windows than its limiter's, or with a bucket that does not fit."""
     judge_config(policies, 1)
-    if [{**policy, "limit": 0} for policy in policies] != [{**policy, "limit": 0} for policy in original]:
+    if [shape(policy) for policy in policies] != [shape(policy) for policy in original]:
         raise Refused(MALFORMED, "policies")
+    for policy, own in zip(policies, original):
+        if policy["algorithm"] == "token_bucket" and not bucket_fits(policy, own):
+            raise Refused(MALFORMED, "policies")
+
+
+def shape(policy: dict) -> dict:
+    """Returns what a view must keep of a policy."""
+    return {"algorithm": "token_bucket"} if policy["algorithm"] == "token_bucket" else {**policy, "limit": 0}
+
+
+def permits_per_period(bucket: dict, own: dict) -> Fraction:
+    """Returns how many permits a view's bucket gains in one period of the limiter's own bucket."""
+    return Fraction(bucket["refill"], bucket["refill_period_ms"]) * own["refill_period_ms"]
+
+
+def bucket_fits(bucket: dict, own: dict) -> bool:
+    """Tells whether a view's bucket is no slower than the limiter's, and is valid when written with its period."""
+    refill = permits_per_period(bucket, own)
+    is_small_enough = bucket["capacity"] * own["refill_period_ms"] <= MAX_BUCKET_UNITS
+    return refill.denominator == 1 and own["refill"] <= refill <= MAX_U32 and is_small_enough
 
 
 def judge_block(ms: int) -> None:

@@ -11,8 +11,8 @@
 After "sliding" or "bucket", a week is a unit of 7 days.
 
 A token is a run of ASCII digits, a run of ASCII letters in any case, or one of / + ; , and spaces, tabs and
-line breaks may stand around tokens. The grammar of the whole text is checked first, then the number of
-parts, then the values. Offsets count bytes of UTF-8.
+line breaks may stand around tokens. The length of the text is checked first, then its grammar, the number of
+parts, and the values. Offsets count bytes of UTF-8.
 """
 
 import re
@@ -22,6 +22,7 @@ from periods import OFFSETS_MINUTES, WEEKDAYS, Calendar
 from policy import DAY_MS, MAX_POLICIES, MAX_WINDOW_MS, STEPS_MS, calendar_window, is_in_whole_steps, judge_policy
 from refusal import POLICY_COUNT, POLICY_SYNTAX, Refused
 
+MAX_TEXT_BYTES = 65_536
 DIGITS = b"0123456789"
 LETTERS = b"abcdefghijklmnopqrstuvwxyz"
 BLANKS = b" \t\r\n"
@@ -189,6 +190,8 @@ class Part:
 
 def parse(text):
     """Returns the policies that a text names, in order."""
+    if len(text.encode("utf-8")) > MAX_TEXT_BYTES:
+        raise Refused(POLICY_SYNTAX, "policies", MAX_TEXT_BYTES)
     reader = Reader(text)
     parts = [Part(reader)]
     while reader.is_at(";", ","):

@@ -12,11 +12,15 @@ use core::ffi::c_char;
 /// shares the original's options, waiting calls and statistics. Creating a view does not query the store, so you can
 /// create one per request.
 ///
+/// A token bucket can have another capacity, and any rate that is at least the limiter's and a whole number of permits
+/// per the limiter's period. Used permits stay used, and refill at the rate of the view that you call. Use one rate per
+/// key at a time: a call through a faster view refills the key for all views. In a cluster, a bucket cannot change.
+///
 /// Free it with ratelimit_free, before or after the original. The callbacks of the original's config must stay valid
 /// until both are freed. ratelimit_close closes both.
 ///
 /// - `text`: a policy string of `length` bytes, such as "50/second; 80000/day", with the original's algorithms and
-///   windows in the same order. The limit of a window can be higher, lower or 0. A token bucket cannot change.
+///   windows in the same order. The limit of a window can be higher, lower or 0.
 /// - `view`: receives the view.
 ///
 /// Fails as ratelimit_policies_from_text does, and with RATELIMIT_MALFORMED (`policies`), RATELIMIT_FREED,
@@ -41,8 +45,8 @@ pub unsafe extern "C" fn ratelimit_with_limits(
 }
 
 /// Creates a view from `count` policies: a limiter that applies them to the original's counters. They must have the
-/// same algorithms and windows in the same order, and a token bucket cannot change. Free the view with ratelimit_free;
-/// ratelimit_with_limits has the details.
+/// same algorithms and windows in the same order. Free the view with ratelimit_free; ratelimit_with_limits has the
+/// details.
 ///
 /// Fails as ratelimit_new does for its policies, and with RATELIMIT_MALFORMED (`policies`), RATELIMIT_FREED,
 /// RATELIMIT_NOT_A_LIMITER.

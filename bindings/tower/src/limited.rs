@@ -44,7 +44,7 @@ impl Limited {
     /// It is cheap enough to create per request.
     ///
     /// # Errors
-    /// If the policy string is invalid, or has different algorithms, windows or buckets.
+    /// If the policy string is invalid, has different algorithms or windows, or has a bucket that does not fit.
     ///
     /// ```
     /// use ratelimit_tower::http::request::Parts;

@@ -105,8 +105,8 @@ impl SharedLimited {
     /// Returns a view with the same counters and policy names but different limits, without contacting the store.
     ///
     /// # Errors
-    /// If the policy string is invalid or has different algorithms, windows or buckets, or the store does not support
-    /// views.
+    /// If the policy string is invalid, has different algorithms or windows, or has a bucket that does not fit. Also if
+    /// the store does not support views.
     pub fn with_limits(&self, limits: &str) -> Result<SharedLimited, Error> {
         let limiter = self.0.limiter.view(limits)?;
         Ok(SharedLimited(Arc::new(Inner {

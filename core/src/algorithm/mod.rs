@@ -22,9 +22,7 @@ pub(crate) use grants::Grants;
 pub use grants::{Grant, GrantList};
 pub(crate) use sliding_window::SlidingWindow;
 pub use sliding_window::{Log, grant_to_merge};
-#[cfg(feature = "std")]
-pub(crate) use stack::Counter;
-pub(crate) use stack::{Any, Stack, Upto4, validate};
+pub(crate) use stack::{Any, Counter, Stack, Upto4, validate};
 pub(crate) use token_bucket::{MAX_UNITS, TokenBucket};
 
 use alloc::vec::Vec;
@@ -132,7 +130,7 @@ pub(crate) trait Algorithm {
     /// Returns permits taken at `at_ms` to the key, to the extent that they still count, and reports how many.
     fn return_permits(&self, state: &mut Self::State, call: CallInput, at_ms: u64, back: Back) -> u32;
 
-    /// Returns when the state expires, that is, becomes equivalent to a new state.
+    /// Returns when the state expires, that is, becomes equivalent to a new state for the limiter and all its views.
     fn ends_at(&self, state: &Self::State, clock: u64) -> u64;
 
     /// Returns the limit of the first policy.

@@ -2,6 +2,7 @@
 //!
 //! The level is measured in units so that nothing is rounded: one permit is `period_ms` units, and each millisecond
 //! adds `refill` units. A key stores its bucket's deficit, which a charge can push beyond the capacity.
+//! A view has the units of its limiter, and refills the deficit at its own rate.
 
 use super::divisor::Divisor;
 use super::{Algorithm, Back, CallInput, Denial, MAX_LAG_MS, Remaining, Saved, Used, narrow};
@@ -17,12 +18,24 @@ pub(crate) struct TokenBucket {
     period_ms: Divisor,
     /// Units of a full bucket.
     full: u64,
+    /// The limiter's own refill, by which keys expire. No view is slower, so none can notice that a key was removed.
+    expiry_refill: u32,
 }
 
 impl TokenBucket {
     pub(crate) fn new(capacity: u64, refill: u64, period_ms: u64) -> TokenBucket {
-        let (refill, full) = (Divisor::new(refill), capacity * period_ms);
-        TokenBucket { capacity: narrow(capacity), refill, period_ms: Divisor::new(period_ms), full }
+        TokenBucket {
+            capacity: narrow(capacity),
+            refill: Divisor::new(refill),
+            period_ms: Divisor::new(period_ms),
+            full: capacity * period_ms,
+            expiry_refill: narrow(refill),
+        }
+    }
+
+    /// Returns the bucket of a view, which gains `refill` permits while its limiter gains `own_refill`.
+    pub(crate) fn view(capacity: u64, refill: u64, own_refill: u64, own_period_ms: u64) -> TokenBucket {
+        TokenBucket { expiry_refill: narrow(own_refill), ..TokenBucket::new(capacity, refill, own_period_ms) }
     }
 
     /// Converts permits to units. `permits` must not exceed the capacity.
@@ -81,7 +94,9 @@ impl Algorithm for TokenBucket {
 
     fn used(&self, missing: &u64, call: CallInput, _: u8) -> Used {
         let permits = narrow(self.period_ms.divide_up(self.missing(*missing, call)));
-        Used { limit: self.capacity, permits, reset_at: self.left(missing, call).more_at }
+        // A view with no capacity can see used permits, but never has one available.
+        let reset_at = if self.capacity == 0 { 0 } else { self.left(missing, call).more_at };
+        Used { limit: self.capacity, permits, reset_at }
     }
 
     fn charge(&self, missing: &mut u64, call: CallInput) {
@@ -96,7 +111,7 @@ impl Algorithm for TokenBucket {
     }
 
     fn ends_at(&self, missing: &u64, clock: u64) -> u64 {
-        clock + self.refill.divide_up(*missing)
+        clock + missing.div_ceil(self.expiry_refill.into())
     }
 
     fn limit(&self) -> u32 {
@@ -104,7 +119,7 @@ impl Algorithm for TokenBucket {
     }
 
     fn period_ms(&self) -> u64 {
-        self.refill.divide_up(self.full)
+        self.full.div_ceil(self.expiry_refill.into())
     }
 
     fn needs_precise_time(&self) -> bool {

@@ -8,8 +8,8 @@ use crate::error::{Error, Field};
 use crate::key::{AsKey, KeyRef};
 use crate::operation::{Operation, Reply};
 use crate::policy::Policy;
-use crate::quota::validate_view;
 use crate::usage::Usage;
+use crate::view::{is_faster, validate_view};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -22,6 +22,10 @@ impl Limiter {
     /// Each window must keep its length, start day, offset and step. Its limit can be higher, lower or 0. A sliding
     /// window logs its grants, so a key needs as much memory as its highest view allows.
     ///
+    /// A token bucket can have another capacity, and any rate that is at least the limiter's and a whole number of
+    /// permits per the limiter's period. Used permits stay used, and refill at the rate of the view that you call. Use
+    /// one rate per key at a time: a call through a faster view refills the key for all views.
+    ///
     /// ```
     /// # use ratelimit_core::Limiter;
     /// let api: Limiter = "sliding 50/day".parse()?;
@@ -32,8 +36,8 @@ impl Limiter {
     /// ```
     ///
     /// # Errors
-    /// If the policy string is invalid, or differs from the limiter's in anything but window limits. A token bucket
-    /// must be identical.
+    /// If the policy string is invalid, has other algorithms or windows than the limiter's, or has a bucket that does
+    /// not fit. That error names the nearest buckets that do.
     pub fn with_limits(&self, text: &str) -> Result<Limiter, Error> {
         self.with_policies(&Policy::parse_stack(text)?)
     }
@@ -42,11 +46,12 @@ impl Limiter {
     /// [`with_limits`](Limiter::with_limits) takes a policy string instead.
     ///
     /// # Errors
-    /// If a value is out of range, or anything but window limits differs.
+    /// If a value is out of range, the algorithms or windows differ, or a bucket does not fit.
     pub fn with_policies(&self, policies: &[Policy]) -> Result<Limiter, Error> {
-        validate_view(policies, &self.original)?;
+        let algorithms = validate_view(policies, &self.original)?;
+        let is_faster = is_faster(policies, &self.original);
         Ok(Limiter {
-            tables: Tables::new(policies, self.max_identities, None, &self.queue, Some(&self.tables))?,
+            tables: Tables::new(algorithms, self.max_identities, None, &self.queue, Some(&self.tables), is_faster)?,
             policies: policies.into(),
             original: Arc::clone(&self.original),
             max_identities: self.max_identities,

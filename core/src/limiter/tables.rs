@@ -1,10 +1,9 @@
 //! Selects the table type for a limiter's policies.
 
-use crate::algorithm::{Any, Stack, Upto4, validate};
+use crate::algorithm::{Any, Stack, Upto4};
 #[cfg(feature = "std")]
 use crate::algorithm::{Counter, FixedWindow, SlidingWindow, TokenBucket};
 use crate::error::{Error, Field};
-use crate::policy::Policy;
 use crate::queue::Queue;
 use crate::quota::validate_lockout;
 use crate::table::Table;
@@ -50,21 +49,21 @@ macro_rules! with_table {
 pub(super) use with_table;
 
 impl Tables {
-    /// Validates the policies, then the cap and the lockout. A view shares the rows and the lockout of its `original`.
+    /// Validates the cap and the lockout. A view shares the rows and the lockout of its `original`.
     pub(super) fn new(
-        policies: &[Policy],
+        policies: [Option<Any>; 4],
         max_identities: u64,
         lockout_ms: Option<u64>,
         queue: &Arc<Queue>,
         original: Option<&Tables>,
+        is_faster_view: bool,
     ) -> Result<Tables, Error> {
-        let policies = validate(policies)?;
         let max = Field::MaxIdentities.judge(max_identities)?;
         let lockout_ms = validate_lockout(lockout_ms)?;
         macro_rules! table {
             ($kind:ident, $algorithm:expr) => {
                 Tables::$kind(match original {
-                    Some(Tables::$kind(original)) => original.view($algorithm),
+                    Some(Tables::$kind(original)) => original.view($algorithm, is_faster_view),
                     _ => Table::new($algorithm, max, lockout_ms, Arc::<Queue>::clone(queue)),
                 })
             };

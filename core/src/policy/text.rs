@@ -14,6 +14,9 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
+/// The longest policy string. It can come from a tenant's settings, and parsing takes many times its size in memory.
+const MAX_TEXT_BYTES: usize = 65_536;
+
 /// A unit of time. Its name and abbreviation may take a plural `s`.
 struct Unit {
     short: &'static str,
@@ -31,8 +34,11 @@ const UNITS: [Unit; 5] = [
     Unit { short: "ms", abbreviation: "millisecond", name: "millisecond", ms: 1 },
 ];
 
-/// Parses a policy string. Syntax errors are reported first, then the policy count, then ranges from left to right.
+/// Parses a policy string. Its length is checked first, then the syntax, the policy count, and ranges from left to right.
 pub(super) fn parse(text: &str) -> Result<Vec<Policy>, Error> {
+    if text.len() > MAX_TEXT_BYTES {
+        return Err(Error::PolicySyntax { offset: MAX_TEXT_BYTES, expected: "a text of at most 65536 bytes" });
+    }
     let mut tokens = Tokens::new(text);
     let mut parts = Vec::new();
     loop {

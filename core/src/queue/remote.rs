@@ -14,7 +14,7 @@ use super::line::{Place, Queue, Turn, wake};
 use super::state::{At, NEVER, State, Waiter};
 use crate::decision::Decision;
 use crate::key::AsKey;
-use crate::quota::Limits;
+use crate::view::Limits;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use core::mem;

@@ -66,6 +66,10 @@ pub(crate) struct Table<A: Algorithm> {
     /// Largest cost that can be allowed.
     max_cost: u32,
     needs_precise_time: bool,
+    /// False if the limiter needs the precise time, as all its views then do. A view alone can need it for its rate.
+    has_coarse_calls: bool,
+    /// Whether this is a view with a faster bucket, whose calls can bring a row's expiry forward.
+    is_faster_view: bool,
     pub(crate) lockout_ms: Option<u64>,
     contents: Arc<Contents<A>>,
 }
@@ -175,12 +179,15 @@ impl<A: Algorithm> Table<A> {
             warner: Once::new(),
         });
         let (max_cost, needs_precise_time) = (algorithm.max_cost(), algorithm.needs_precise_time());
-        Table { algorithm, max_cost, needs_precise_time, lockout_ms, contents }
+        let has_coarse_calls = !needs_precise_time;
+        Table { algorithm, max_cost, needs_precise_time, has_coarse_calls, is_faster_view: false, lockout_ms, contents }
     }
 
-    /// Returns the same rows under policies that differ only in the limits of windows.
-    pub(crate) fn view(&self, algorithm: A) -> Table<A> {
-        Table { max_cost: algorithm.max_cost(), algorithm, contents: Arc::clone(&self.contents), ..*self }
+    /// Returns the same rows under the policies of a view.
+    pub(crate) fn view(&self, algorithm: A, is_faster_view: bool) -> Table<A> {
+        let (max_cost, needs_precise_time) = (algorithm.max_cost(), algorithm.needs_precise_time());
+        let contents = Arc::clone(&self.contents);
+        Table { algorithm, max_cost, needs_precise_time, is_faster_view, contents, ..*self }
     }
 
     /// Charges or blocks a key.
@@ -237,6 +244,9 @@ impl<A: Algorithm> Table<A> {
     /// Returns the time for the first attempt, and starts or advances a sweep if one is due.
     #[inline(always)]
     fn now_ms(&self, time: Time) -> u64 {
+        if self.is_faster_view {
+            self.sweeper.invalidate_first_expiry();
+        }
         let now_ms = if self.needs_precise_time { time.precise_ms() } else { time.coarse_ms() };
         if self.sweeper.is_due(now_ms) { self.maintain(time) } else { now_ms }
     }
@@ -244,7 +254,7 @@ impl<A: Algorithm> Table<A> {
     #[cold]
     #[inline(never)]
     fn maintain(&self, time: Time) -> u64 {
-        let next_end = |now| if self.needs_precise_time { u64::MAX } else { self.algorithm.next_end(now) };
+        let next_end = |now| if self.has_coarse_calls { self.algorithm.next_end(now) } else { u64::MAX };
         let now_ms = self.sweeper.maintain(time, next_end);
         self.continue_sweep();
         now_ms

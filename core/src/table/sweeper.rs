@@ -133,8 +133,12 @@ impl Sweeper {
     }
 
     /// Records that a row may now expire earlier than the last sweep saw.
+    #[cold]
     pub(super) fn invalidate_first_expiry(&self) {
-        self.full_until.store(0, Ordering::Relaxed);
+        // A write on each call would make the threads contend for this cache line.
+        if self.full_until.load(Ordering::Relaxed) != 0 {
+            self.full_until.store(0, Ordering::Relaxed);
+        }
     }
 
     /// Resets all times.

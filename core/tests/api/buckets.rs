@@ -2,7 +2,7 @@
 
 use crate::subject::failure;
 use ratelimit_core::driver::{hex, identity, small_bucket_warning};
-use ratelimit_core::{Config, Limiter, ManualClock, Policy};
+use ratelimit_core::{Config, Error, Field, Limiter, ManualClock, Policy};
 use ratelimit_testkit::buckets::{self, Bucket, Expected};
 use std::time::Duration;
 
@@ -68,4 +68,47 @@ fn the_error_for_a_large_limit_suggests_a_larger_unit() {
     }
     let cast = Policy::fixed_window((-1_i64).cast_unsigned(), Duration::from_secs(1));
     assert_eq!(cast.validate().unwrap_err().to_string(), "limit is 18446744073709551615, must be from 0 to 4294967295");
+}
+
+#[test]
+fn a_view_that_does_not_fit_names_the_nearest_that_do() {
+    const RATE: &str = "a bucket with at least the limiter's rate, in whole permits per the limiter's period";
+    const SIZE: &str = "a bucket that is not too large or too fast for the limiter's period";
+    for (own, view, rule, nearest) in [
+        ("bucket 10 + 1/second", "bucket 10 + 90/minute", RATE, &["bucket 10 + 1/second", "bucket 10 + 2/second"][..]),
+        ("bucket 10 + 3600/hour", "bucket 5 + 30/minute", RATE, &["bucket 5 + 3600/hour"]),
+        ("bucket 1 + 1/day", "bucket 52124996 + 1/second", SIZE, &["bucket 52124995 + 86400/day"]),
+        ("bucket 1 + 1/day", "bucket 1 + 49711/second", SIZE, &["bucket 1 + 4294967295/day"]),
+    ] {
+        let limiter: Limiter = own.parse().unwrap();
+        let error = limiter.with_limits(view).unwrap_err();
+        let advice = nearest.join(" or ");
+        assert_eq!(
+            error.to_string(),
+            format!("policies is {view:?}, must be {rule}; the nearest that fits is {advice}")
+        );
+        assert!(nearest.iter().all(|text| limiter.with_limits(text).is_ok()), "{nearest:?}");
+    }
+}
+
+#[test]
+fn a_policy_string_has_at_most_64_kb() {
+    let padded = |bytes: usize| format!("5/s{}", " ".repeat(bytes - 3));
+    assert!(Policy::parse_stack(&padded(65_536)).is_ok());
+    let error = Policy::parse_stack(&padded(65_537)).unwrap_err();
+    assert_eq!(error.to_string(), "policies: expected a text of at most 65536 bytes (at offset 65536)");
+}
+
+#[test]
+fn a_message_shortens_a_long_value() {
+    let digits = "9".repeat(60_000);
+    for error in [
+        Policy::parse_stack(&format!("{digits}/s")).unwrap_err(),
+        Policy::parse_stack(&format!("5/{digits}s")).unwrap_err(),
+        Error::malformed(Field::Names, "é".repeat(60_000), "short"),
+        Error::not_an_integer(Field::Cost, &digits),
+    ] {
+        let message = error.to_string();
+        assert!(message.len() < 400 && message.contains("..."), "{} bytes", message.len());
+    }
 }

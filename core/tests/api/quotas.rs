@@ -28,7 +28,8 @@ fn limiters_answer_as_the_model_does() {
 
 #[test]
 fn records_answer_as_the_model_does() {
-    let fit = WORLDS.iter().filter(|world| world.needs_only(&[Need::OldTime, Need::Usage]) && !world.is_composed());
+    let available = [Need::BucketViews, Need::OldTime, Need::Usage];
+    let fit = WORLDS.iter().filter(|world| world.needs_only(&available) && !world.is_composed());
     let ran = assert_worlds(fit, |setup| {
         Recorded(Records::new(&Policy::parse_stack(&setup.limits).unwrap()).unwrap(), Rc::default())
     });

@@ -115,7 +115,9 @@ export function fail(code: string, field: string, message: string): never {
 
 /** Formats a value for an error message, as it would appear in source code. */
 export function show(value: unknown): string {
-  if (typeof value === "string") return JSON.stringify(value);
+  if (typeof value === "string") {
+    return JSON.stringify(value.length > 300 ? `${value.slice(0, 150)}...${value.slice(-150)}` : value);
+  }
   if (typeof value === "bigint") return `${value}n`;
   if (typeof value === "function") return "a function";
   return typeof value === "object" && value !== null ? "an object" : String(value);

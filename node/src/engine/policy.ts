@@ -189,10 +189,12 @@ const SHAPES = [
 /** How many numbers encode one policy. */
 const POLICY_LENGTH = 4;
 const MOST_POLICIES = 4;
+/** The engine rejects a string of this length. Copying more of it would grow the memory of WebAssembly for good. */
+const TOO_LONG = 65_537;
 
 /** Encodes policies for the engine. If there are too many, only their count is passed, which the engine rejects. */
 export function numbersOf(given: Policies): Float64Array {
-  if (typeof given === "string") return new Float64Array(engine.parse(given));
+  if (typeof given === "string") return new Float64Array(engine.parse(given.slice(0, TOO_LONG)));
   const policies: Policy[] = Array.isArray(given) ? [...given] : [given];
   if (policies.length > MOST_POLICIES) return new Float64Array(POLICY_LENGTH * policies.length);
   const numbers = policies.flatMap((policy) => {
@@ -248,7 +250,7 @@ function wrongPolicy(policy: unknown, all: readonly unknown[]): never {
 /** Returns whether the value is a valid policy string. Another string could be a secret, so no advice repeats it. */
 export function isPolicyString(value: unknown): value is string {
   try {
-    return typeof value === "string" && engine.parse(value).length > 0;
+    return typeof value === "string" && engine.parse(value.slice(0, TOO_LONG)).length > 0;
   } catch {
     return false;
   }

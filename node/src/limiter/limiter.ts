@@ -263,6 +263,10 @@ export class Limiter {
    * Each window must keep its length, start day, offset and step. Its limit can be higher, lower or 0. A sliding window
    * logs its grants, so a key needs as much memory as its highest view allows.
    *
+   * A token bucket can have another capacity, and any rate that is at least the limiter's and a whole number of permits
+   * per the limiter's period. Used permits stay used, and refill at the rate of the view that you call. Use one rate
+   * per key at a time: a call through a faster view refills the key for all views.
+   *
    * ```js
    * const api = new Limiter("sliding 50/day");
    * api.check("ada", 45);
@@ -270,8 +274,7 @@ export class Limiter {
    * assert.equal(api.withLimits("sliding 80/day").remaining("ada"), 35);
    * ```
    *
-   * @param policies - The view's policies, with the same algorithms and windows in the same order. Only the limit of
-   *   a window may differ; a token bucket must be identical.
+   * @param policies - The view's policies, with the same algorithms and windows in the same order.
    * @throws If the policies do not match this limiter's.
    */
   withLimits(policies: string | Policy | readonly Policy[]): Limiter {

@@ -152,8 +152,12 @@ export interface SharedLimiter {
    * Returns a view: a limiter that shares this one's counters but applies different limits, such as those of a
    * customer's plan.
    *
-   * @param policies - The view's policies, with the same algorithms and windows in the same order. Only the limit of
-   *   a window may differ; a token bucket must be identical.
+   * A token bucket can have another capacity, and any rate that is at least the limiter's and a whole number of permits
+   * per the limiter's period. Used permits stay used, and refill at the rate of the view that you call. Use one rate
+   * per key at a time: a call through a faster view refills the key for all views. In a cluster, a bucket cannot
+   * change.
+   *
+   * @param policies - The view's policies, with the same algorithms and windows in the same order.
    * @throws If the policies do not match this limiter's.
    */
   withLimits(policies: string | Policy | readonly Policy[]): SharedLimiter;

@@ -47,6 +47,7 @@ pub enum StoreUrl {
 impl StoreUrl {
     /// Error messages never include a part of the URL that could be a password.
     pub fn parse(text: &str) -> Result<StoreUrl, OpenError> {
+        OpenError::check_url_length(text)?;
         let invalid = |what: &str| Err(OpenError::Address(format!("store {what}; {EXAMPLES}")));
         let is_scheme =
             |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-._".contains(&byte));

@@ -146,7 +146,7 @@ impl Handle {
     /// [`with_limits`](Handle::with_limits) takes a policy string instead.
     ///
     /// # Errors
-    /// If a number is out of range, or the policies differ from the handle's in anything but the limits of windows.
+    /// If a number is out of range, the algorithms or windows differ from the handle's, or a bucket does not fit.
     pub fn with_policies(&self, policies: &[Policy]) -> Result<Handle, CallError> {
         let view = match &self.0 {
             Kind::Memory(limiter) => Kind::Memory(Arc::new(limiter.with_policies(policies)?)),

@@ -146,6 +146,10 @@ impl Handle {
     ///
     /// Use it for per-customer plans. Call it for each request: the handle caches up to 128 views by their string.
     ///
+    /// A token bucket can have another capacity, and any rate that is at least the handle's and a whole number of permits
+    /// per the handle's period. Used permits stay used, and refill at the rate of the view that you call. Use one rate per
+    /// key at a time: a call through a faster view refills the key for all views.
+    ///
     /// ```
     /// let api = ratelimit_any::Handle::open("sliding 50/day", "plans", "memory://")?;
     /// assert!(api.check_cost("ada", 45).wait()?.is_allowed());
@@ -154,8 +158,8 @@ impl Handle {
     /// ```
     ///
     /// # Errors
-    /// If the policy string is invalid, or differs from the handle's in anything but the limits of windows. A token
-    /// bucket must be identical.
+    /// If the policy string is invalid, has other algorithms or windows than the handle's, or has a bucket that does not
+    /// fit. In a cluster, a bucket cannot change.
     pub fn with_limits(&self, text: &str) -> Result<Handle, CallError> {
         if let Some(view) = self.1.get(text) {
             return Ok(Handle(view.clone(), Views::default()));

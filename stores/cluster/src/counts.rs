@@ -5,7 +5,7 @@ use crate::cluster::Cluster;
 use crate::net::Hub;
 use crate::node::CallId;
 use ratelimit_core::driver::{self, Backend, Capabilities, Executor, Health, Profile, Sent, Transport};
-use ratelimit_core::{Decision, KeyRef, Policy};
+use ratelimit_core::{Decision, Error, Field, KeyRef, Policy};
 use ratelimit_shared::{Answer, BackendContext, OpenedBackend, StoreError, Times, now_ms};
 use std::future::ready;
 use std::sync::Arc;
@@ -15,6 +15,8 @@ use tokio::sync::oneshot;
 const CLEAR_MS: u64 = 10_000;
 const UNKNOWN_POLICIES: &str =
     "the leader runs an older release, which has no calendar or stepped windows; upgrade all processes";
+const OWN_BUCKET_RULE: &str = "written with the limiter's own bucket, because in a cluster only windows can change; \
+    use a limiter for each bucket, or another store";
 
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterBackend {
@@ -96,6 +98,15 @@ impl Backend for ClusterBackend {
 
     fn health(&self, _key: Option<KeyRef<'_>>) -> Arc<Health> {
         self.cluster.health()
+    }
+
+    /// The protocol carries no rates, and a leader adds up the members' shares of a bucket at the limiter's own.
+    fn validate_view(&self, policies: &[Policy]) -> Result<(), Error> {
+        let changes_bucket = |(policy, own): (&Policy, &Policy)| own.data().refill.is_some() && policy != own;
+        if policies.iter().zip(&*self.original).any(changes_bucket) {
+            return Err(Error::malformed(Field::Policies, driver::stack_text(policies), OWN_BUCKET_RULE));
+        }
+        Ok(())
     }
 
     fn with_policies(&self, policies: &[Policy]) -> Option<Arc<dyn Backend>> {

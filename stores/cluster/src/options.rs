@@ -15,6 +15,7 @@ impl ClusterConfig {
     /// # Errors
     /// If the URL is malformed, or an option is invalid. The message never includes a secret.
     pub fn from_address(address: &str) -> Result<ClusterConfig, OpenError> {
+        OpenError::check_url_length(address)?;
         let invalid = |what: &str| OpenError::Address(format!("the address of the cluster {what}; write {EXAMPLE:?}"));
         let parts = address.split_once("://").filter(|(scheme, _)| scheme.eq_ignore_ascii_case("cluster"));
         let (_, rest) = parts.ok_or_else(|| invalid("does not start with cluster://"))?;

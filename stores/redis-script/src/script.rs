@@ -6,7 +6,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicU8, Ordering::Relaxed};
-use ratelimit_core::driver::{LeaseAction, LeaseId, Operation, Query, Reply, decimal};
+use ratelimit_core::driver::{LeaseAction, LeaseId, Operation, Query, Reply, decimal, refill_in_period};
 use ratelimit_core::records::WrongClock;
 use ratelimit_core::{Decision, KeyRef, Kind, Period, Policy, Window};
 
@@ -90,7 +90,7 @@ pub enum Verb {
 }
 
 /// A policy as the script reads it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ScriptPolicy {
     algorithm: u64,
     limit: u64,
@@ -116,6 +116,13 @@ impl ScriptPolicy {
         };
         ScriptPolicy { algorithm: data.number.into(), limit: data.limit, window_ms: window.span_ms(), detail }
     }
+
+    /// Returns this policy of a limiter with the limit and the rate of a view's. A bucket keeps its period.
+    fn with_limits_of(self, view: &Policy) -> ScriptPolicy {
+        let data = view.data();
+        let detail = if data.refill.is_some() { refill_in_period(view, self.window_ms).into() } else { self.detail };
+        ScriptPolicy { limit: data.limit, detail, ..self }
+    }
 }
 
 /// The script for the policies of a limiter.
@@ -130,6 +137,9 @@ pub struct Script {
     /// The optional parts that the code has.
     pub(crate) parts: usize,
     policies: Vec<ScriptPolicy>,
+    /// The limiter's own policies. A view that changes a bucket sends them too, for its stored level and its expiry.
+    original: Arc<[ScriptPolicy]>,
+    changes_bucket: bool,
     /// The flag of the last reply that has shown a wrong clock, until it is taken. Views share it.
     clock_flag: Arc<AtomicU8>,
 }
@@ -152,15 +162,30 @@ impl Script {
 
     fn new(form: &Form, name: &str, policies: &[Policy]) -> Script {
         let prefix = key::prefix(name, policies).into();
-        let (parts, policies) = (parts_of(policies), policies.iter().map(ScriptPolicy::new).collect());
+        let parts = parts_of(policies);
+        let policies: Vec<_> = policies.iter().map(ScriptPolicy::new).collect();
         let Source { hash, text, .. } = form.source(parts);
-        Script { prefix, hash: Arc::clone(hash), text: Arc::clone(text), parts, policies, clock_flag: Arc::default() }
+        Script {
+            prefix,
+            hash: Arc::clone(hash),
+            text: Arc::clone(text),
+            parts,
+            original: policies.as_slice().into(),
+            policies,
+            changes_bucket: false,
+            clock_flag: Arc::default(),
+        }
     }
 
-    /// Returns the script of a view: the same keys and source, with other limits.
+    /// Returns the script of a valid view: the same keys and source, with other limits.
     #[must_use]
-    pub fn with_policies(&self, policies: &[Policy]) -> Script {
-        Script { policies: policies.iter().map(ScriptPolicy::new).collect(), ..self.clone() }
+    pub fn with_policies(&self, view: &[Policy]) -> Script {
+        let mut script = Script { changes_bucket: false, ..self.clone() };
+        for ((policy, own), given) in script.policies.iter_mut().zip(&*self.original).zip(view) {
+            *policy = own.with_limits_of(given);
+            script.changes_bucket |= given.data().refill.is_some() && policy != own;
+        }
+        script
     }
 
     /// Returns the hash and the text of the code that runs a request on a binary-safe connection.
@@ -174,7 +199,7 @@ impl Script {
 
     /// Returns whether the calls of two views can be coalesced into one command.
     pub fn has_limits_of(&self, other: &Script) -> bool {
-        self.policies.iter().map(|policy| policy.limit).eq(other.policies.iter().map(|policy| policy.limit))
+        self.policies == other.policies
     }
 
     /// Returns the denial, without a timestamp, of a cost that exceeds a policy's limit. Such a call never reaches the
@@ -235,9 +260,10 @@ impl Script {
     /// Calls `write` with each number of the argument and its size in bytes, as `begin.lua` lists them.
     fn numbers(&self, request: ScriptRequest, times: u8, caller_ms: u64, mut write: impl FnMut(u64, usize)) {
         write(times.into(), 1);
-        write(request.now_ms.is_some().into(), 1);
+        write(u64::from(request.now_ms.is_some()) + 2 * u64::from(self.changes_bucket), 1);
         write(request.cost.into(), 4);
-        for policy in &self.policies {
+        let original = if self.changes_bucket { &self.original[..] } else { &[] };
+        for policy in self.policies.iter().chain(original) {
             write(policy.algorithm, 1);
             write(policy.limit, 4);
             write(policy.window_ms, 5);

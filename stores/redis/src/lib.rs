@@ -62,6 +62,7 @@ impl Redis {
     /// # Errors
     /// If the URL is invalid. The message says how to correct it, and never includes the password.
     pub fn new(url: &str) -> Result<Redis, OpenError> {
+        OpenError::check_url_length(url)?;
         Ok(Redis { link: Arc::new(Link::new(Address::parse(url)?)) })
     }
 }

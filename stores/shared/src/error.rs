@@ -1,8 +1,13 @@
 //! Why a limiter cannot be opened.
 
+use ratelimit_core::driver::shortened;
 use ratelimit_core::{Error, IncrementsError};
 use std::path::PathBuf;
 use std::{fmt, io};
+
+const MAX_URL_BYTES: usize = 65_536;
+/// A longer message loses its middle, which then belongs to a long part of the URL.
+const MAX_MESSAGE_BYTES: usize = 1_000;
 
 /// An error from opening a limiter. An existing file is left unchanged.
 #[derive(Debug)]
@@ -55,6 +60,18 @@ pub enum OpenError {
     },
 }
 
+impl OpenError {
+    /// Rejects a URL that is too long to be real, before it is parsed.
+    #[doc(hidden)]
+    pub fn check_url_length(url: &str) -> Result<(), OpenError> {
+        if url.len() > MAX_URL_BYTES {
+            let message = format!("store has {} bytes, must be a URL of at most {MAX_URL_BYTES}", url.len());
+            return Err(OpenError::Address(message));
+        }
+        Ok(())
+    }
+}
+
 impl fmt::Display for OpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -63,14 +80,18 @@ impl fmt::Display for OpenError {
             OpenError::UnknownOnStoreError { value } => {
                 write!(f, "on_store_error is {value:?}, must be allow, deny or local")
             }
-            OpenError::Unsupported(text) | OpenError::Address(text) | OpenError::Option(text) => f.write_str(text),
+            OpenError::Unsupported(text) | OpenError::Address(text) | OpenError::Option(text) => {
+                f.write_str(&shortened(text, MAX_MESSAGE_BYTES))
+            }
             OpenError::UnsupportedSystem => f.write_str(
                 "limits in a folder need Linux on a little-endian processor; \
                  use the store memory:// (or leave out the path) for one process, or redis:// for several. \
                  In Python, JavaScript and Rust, processes can also share SQLite through a swap store: \
                  see \"Your own database\" in the manual",
             ),
-            OpenError::Io { action, path, source } => write!(f, "cannot {action} {}: {source}", path.display()),
+            OpenError::Io { action, path, source } => {
+                write!(f, "cannot {action} {}: {source}", shortened(&path.to_string_lossy(), MAX_MESSAGE_BYTES))
+            }
             OpenError::ForeignFile { path } => {
                 write!(f, "{} is not a file of this limit; move it away, or use another folder", path.display())
             }

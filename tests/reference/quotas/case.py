@@ -75,6 +75,8 @@ class World:
             if any(step["now_ms"] < model.sweep_time for model in models):
                 self.needs.add("table")
             self.latest = step["now_ms"]
+        if any(model.bucket_views() for model in models):
+            self.needs.add("bucket_views")
         if step["op"] in NEEDS:
             self.needs.add(NEEDS[step["op"]])
         self.steps.append({**step, "expect": expect})

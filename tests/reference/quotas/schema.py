@@ -45,8 +45,8 @@ def quota_schema() -> dict:
     shared = schema()["$defs"]
     needs = {
         "description": "table: a cap, sweeps, len or stats. save: save or restore. old_time: time goes back. "
-        "usage: the step usage.",
-        **array({"enum": ["old_time", "save", "table", "usage"]}),
+        "usage: the step usage. bucket_views: a view changes a token bucket.",
+        **array({"enum": ["bucket_views", "old_time", "save", "table", "usage"]}),
     }
     limiters = array(record({"limits": TEXT}, {"max_identities": COUNT, "lockout_ms": COUNT}))
     case = {"type": {"const": "quota"}, **NAMED, "needs": needs, "limiters": limiters, "steps": array(ref("step"))}

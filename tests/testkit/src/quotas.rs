@@ -52,6 +52,7 @@ pub struct QuotaWorld {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Need {
+    BucketViews,
     OldTime,
     Save,
     Table,
@@ -140,12 +141,13 @@ enum Answer {
     All(Decisions),
 }
 
-/// Returns the committed worlds, and after them so many random ones of a seed, and half as many with calendars, steps
-/// and usage.
+/// Returns the committed worlds, and after them so many random ones of a seed, half as many with calendars, steps and
+/// usage, and half as many with views of buckets.
 pub fn worlds(seed: u64, random: usize) -> IoResult<Vec<QuotaWorld>> {
     let committed = Vectors::load_listed_as(|index| index.quota_files)?.into_iter().map(|(_, world)| world);
     let calendars = generated("--calendars", seed, random / 2)?;
-    Ok(committed.chain(generated("--quotas", seed, random)?).chain(calendars).collect())
+    let buckets = generated("--buckets", seed, random / 2)?;
+    Ok(committed.chain(generated("--quotas", seed, random)?).chain(calendars).chain(buckets).collect())
 }
 
 /// Runs the worlds on limiters of `make`, and returns how many there were.

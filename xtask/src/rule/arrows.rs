@@ -10,7 +10,10 @@ use crate::tree::{SourceFile, Tree};
 const LAYERS: [(&str, &[&str]); 3] = [
     ("algorithms", &["algorithm", "decimal", "decision", "error", "key", "policy", "record_format"]),
     ("table", &["clock", "hash", "sync", "table"]),
-    ("limiter", &["config", "limiter", "operation", "queue", "quota", "records", "saved", "store_only", "usage"]),
+    (
+        "limiter",
+        &["config", "limiter", "operation", "queue", "quota", "records", "saved", "store_only", "usage", "view"],
+    ),
 ];
 
 /// The modules of the driver, from the bottom up. Each of them is listed, so that a new one gets a layer.

@@ -78,11 +78,11 @@ fn an_error_can_be_read_while_its_thread_ends() {
 }
 
 #[test]
-fn a_message_is_cut_where_its_room_ends() {
+fn a_long_value_leaves_room_for_the_rule() {
     let number = "9".repeat(10_000);
     assert_eq!(parse(&format!("{number}/s")), RATELIMIT_OUT_OF_RANGE);
-    assert_eq!(message().len(), 511);
     assert!(message().starts_with("limit is 9999"));
+    assert!(message().ends_with("9999, must be from 0 to 4294967295 (at offset 0)"));
     assert_eq!(field(), "limit");
 }
 

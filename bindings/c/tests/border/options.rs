@@ -75,6 +75,12 @@ fn handles_on_a_memory_url_have_their_own_stats_lockouts_and_warnings() {
 }
 
 #[test]
+fn a_message_is_cut_where_its_room_ends() {
+    let (status, _, _) = try_with(config(&DAILY), &[(&"x".repeat(10_000), "5")]);
+    assert_eq!((status, message().len()), (RATELIMIT_MALFORMED, 511));
+}
+
+#[test]
 fn a_wrong_option_is_named() {
     for (name, value, expected) in [
         ("deadline", "5", "unknown option deadline; expected one of "),

@@ -214,12 +214,15 @@ impl Store {
         let decision = self.run(wait, |table| {
             let now_ms = *time.get_or_insert_with(|| self.time_ms(table, None));
             if std::mem::take(&mut is_first) {
+                if records.is_faster_view() {
+                    table.invalidate_first_end();
+                }
                 table.begin_sweep_if_due(now_ms, self.period_ms);
             }
             table.sweep_slice(FEW)?;
             let at = table.find(&key)?;
             if at == 0 && table.is_full() && at_ms.is_none() {
-                table.evict_future_keys(records, now_ms)?;
+                table.evict_future_keys(&self.records, now_ms)?;
                 has_evicted |= !table.is_full();
             }
             if at == 0 && table.is_full() {

@@ -4,9 +4,11 @@
 --
 -- KEYS  one hash for each identity, all with the same policies. docs/internals/redis-keys.md describes its fields.
 -- ARGV  one string with these fields, and their sizes in bytes:
---         the letter of the operation, `Verb` in script.rs (1), how often it is done for each key (1), whether a time
---         replaces the server's clock (1), and the cost or the policy whose usage is read (4)
+--         the letter of the operation, `Verb` in script.rs (1), how often it is done for each key (1), flags (1), and the
+--         cost or the policy whose usage is read (4). The flag 1 means that a time replaces the server's clock, and 2 that
+--         a view changes a bucket
 --         for each policy its algorithm (1), limit (4), window_ms (5), and its refill, calendar or step, or 0 (5)
+--         with the flag 2, the same for each policy of the view's limiter
 --         the time that replaces the server's clock, or else the caller's (7), and the length of a block or the time of the
 --         decision being refunded (7)
 -- Returns the replies for all keys as one string of numbers. A decision is 256 * remaining + 16 * policy + flags (1 allowed,
@@ -23,6 +25,10 @@
 local call = redis.call
 local operation, times, has_time, asked, number, limit, window, refill = unpack_numbers('>c1I1I1I4I1I4I5I5', argument)
 local last_policy, first_turn, gives_back, given_ms, overwrite = (#argument - 36) / 15, 0, nil, nil, nil
+local changes_bucket
+if has_time > 1 then
+  changes_bucket, has_time, last_policy = true, has_time - 2, (last_policy - 1) / 2
+end
 if operation ~= 't' then
   gives_back = operation == 'r' or operation == 'l' or operation == 'D' or operation == 'B'
   if operation == 'r' or operation == 'l' or operation == 'b' then

@@ -13,7 +13,8 @@ if last_policy > 0 then
   state = row and unpack_numbers('>i7', row, 8 + 7 * index)
 end
 -- A log is the value of `own_field`. A grant has to store `own_value` there, and to call `write` if it is set.
-local left, at, new_state, ends, old_ends, own_field, log, own_value, write
+-- A bucket stores its level below `stored_full`.
+local left, at, new_state, ends, old_ends, stored_full, own_field, log, own_value, write
 if number == 1 then
   --include fixed_window.lua
 elseif number == 2 then

@@ -50,7 +50,7 @@ for turn = first_turn, last_turn do
     if number == 1 then
       used, at = new_state, ends
     elseif number == 2 then
-      used = math.min(math.ceil((limit * window - new_state) / window), 2 ^ 32 - 1)
+      used = math.min(math.ceil((stored_full - new_state) / window), 2 ^ 32 - 1)
     elseif left == 0 then
       -- No log reaches this limit, so what is left of it shows the whole sum. A cost of 0 writes nothing, so the
       -- clock need not be rounded to a step.

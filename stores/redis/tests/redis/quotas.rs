@@ -27,6 +27,16 @@ async fn calls_are_joined_only_if_their_limits_are_equal() {
 
 #[tokio::test]
 #[ignore = "needs redis"]
+async fn a_key_of_a_faster_view_expires_at_the_rate_of_its_limiter() {
+    let server = Server::start("redis-server", &[]);
+    let counts = open(&server.url(), "tenants", "bucket 1 + 1/day");
+    assert!(check_view(&counts, "bucket 5 + 1/second", None).await.is_allowed());
+    let left = server.run(&format!("PTTL {}", server.run("RANDOMKEY").lines().last().unwrap()));
+    assert!(left[1..].parse::<u64>().unwrap().abs_diff(DAY_MS) < 60_000, "{left}");
+}
+
+#[tokio::test]
+#[ignore = "needs redis"]
 async fn joined_charges_and_blocks_reach_each_key() {
     let server = Server::start("redis-server", &[]);
     let counts = open(&(server.url() + "?join_keys=true"), "joined", "sliding 10/day");

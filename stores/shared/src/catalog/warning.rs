@@ -22,7 +22,7 @@ pub(super) fn text(own: &[Policy], others: &[&[Policy]], predecessor: Option<&[P
         Some(old) if allows_view(old) => {
             format!("{IF_NEWER} write shared({}, ...).with_limits({})", quoted(old), quoted(own))
         }
-        Some(_) => format!("{IF_NEWER} go back to the other, because a view can change only the limits of windows"),
+        Some(_) => format!("{IF_NEWER} go back to the other, because no view of it can have these limits"),
         None => {
             "Compare their counts with `ratelimit key list`, pass the string that holds them to shared, and change \
                  limits only through with_limits"

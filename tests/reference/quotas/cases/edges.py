@@ -271,14 +271,14 @@ def errors() -> Iterator[World]:
     w.check_all(MAX_NOW_MS + 1, [(a, "a", 0)], "E now_ms")
     yield w
 
-    why = "A view is a valid limit that differs only in the limits of windows."
+    why = "A view is a valid limit with the same algorithms and windows, and no slower bucket."
     w, a = start("wrong-views", why, "sliding 5/hour; bucket 5 + 1/s")
     a.refuses_view("sliding 5/hour", "E malformed")
     a.refuses_view("bucket 5 + 1/s; sliding 5/hour", "E malformed")
     a.refuses_view("5/hour; bucket 5 + 1/s", "E malformed")
     a.refuses_view("sliding 5/day; bucket 5 + 1/s", "E malformed")
-    a.refuses_view("sliding 5/hour; bucket 6 + 1/s", "E malformed")
-    a.refuses_view("sliding 5/hour; bucket 5 + 2/s", "E malformed")
+    a.refuses_view("sliding 5/hour; bucket 5 + 1/2s", "E malformed")
+    a.refuses_view("sliding 5/hour; 5/s", "E malformed")
     a.refuses_view("sliding 100001/hour", "E sliding_log_too_long")
     a.refuses_view("5/moon", "E policy_syntax")
     yield w

@@ -42,9 +42,14 @@ impl Quotas for Tested {
 fn every_world_holds(kind: Kind) {
     let store = Store::start(kind);
     store.open("1/day");
-    let available: &[Need] =
-        if kind.is_remote() { &[Need::OldTime, Need::Usage] } else { &[Need::OldTime, Need::Table, Need::Usage] };
-    let ran = assert_worlds(WORLDS.iter().filter(|world| world.needs_only(available)), |setup| {
+    let mut available = vec![Need::OldTime, Need::Usage];
+    if !kind.is_remote() {
+        available.push(Need::Table);
+    }
+    if kind != Kind::Cluster {
+        available.push(Need::BucketViews);
+    }
+    let ran = assert_worlds(WORLDS.iter().filter(|world| world.needs_only(&available)), |setup| {
         let mut options = store.options_for_a_world(setup.max_identities);
         if let Some(ms) = setup.lockout_ms {
             options = options.lockout_ms(ms);

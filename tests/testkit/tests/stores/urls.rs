@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use proptest::sample::select;
-use ratelimit_any::{ClusterConfig, Store};
+use ratelimit_any::{ClusterConfig, Handle, Store};
 use ratelimit_postgres::{Postgres, inspect};
 use ratelimit_redis::Redis;
 
@@ -101,5 +101,25 @@ proptest! {
         let url = form.0.replace("NODE", "db.example:7");
         let extended = parse(&format!("{url}{}{option}", if url.contains('?') { '&' } else { '?' }));
         prop_assert_eq!(extended.ok(), parse(&url).ok().filter(|_| !url.starts_with("cluster")));
+    }
+}
+
+#[test]
+fn a_url_has_at_most_64_kb() {
+    let errors = |bytes: usize| {
+        let padded = |start: &str| format!("{start}{}", "x".repeat(bytes - start.len()));
+        [
+            Handle::open("5/s", "api", &padded("file://")).map(drop),
+            Redis::new(&padded("redis://host/")).map(drop),
+            Postgres::new(&padded("postgres://host/app?sslmode=")).map(drop),
+            ClusterConfig::from_address(&padded("cluster://host:1?")).map(drop),
+        ]
+        .map(|result| result.unwrap_err().to_string())
+    };
+    for error in errors(65_537) {
+        assert_eq!(error, "store has 65537 bytes, must be a URL of at most 65536");
+    }
+    for error in errors(65_536) {
+        assert!(error.len() < 1_100 && !error.contains("at most 65536"), "{} bytes", error.len());
     }
 }

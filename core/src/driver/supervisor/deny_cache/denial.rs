@@ -3,7 +3,7 @@
 use super::Ticket;
 use crate::decision::Decision;
 use crate::operation::Reply;
-use crate::quota::Limits;
+use crate::view::Limits;
 
 /// A denial that the store has decided at some time between `sent_ms` and `received_ms`.
 ///
@@ -12,7 +12,7 @@ use crate::quota::Limits;
 pub(super) struct CachedDenial {
     decision: Decision,
     /// The limits under which the check was denied. A view of the same counters can have others.
-    limits: Limits,
+    pub(super) limits: Limits,
     /// The sequence number (logical time) at which the denied request started.
     pub(super) number: u64,
     sent_ms: u64,
@@ -64,7 +64,8 @@ impl CachedDenial {
     /// If the read has found more permits than the denial predicts, the denial takes that count and is no longer repeated.
     pub(super) fn is_refuted(&mut self, read: &Ticket, reply: &Reply, now_ms: u64) -> bool {
         let permits = match reply {
-            // Views differ only in their limits, so the used permits (`usage.cost`) are the same in all of them.
+            _ if read.limits.refills != self.limits.refills => 0,
+            // The used permits (`usage.cost`) are the same in all views with these rates.
             Reply::Decision(usage) if read.is_usage && usage.policy == self.decision.policy => {
                 self.decision.limit.saturating_sub(usage.cost)
             }

@@ -24,8 +24,8 @@ use crate::error::MAX_WINDOW_MS;
 use crate::hash::Seed;
 use crate::key::{KeyRef, OwnedKey};
 use crate::operation::{Operation, Reply};
-use crate::quota::Limits;
 use crate::sync::{AtomicU64, Lock, Ordering};
+use crate::view::Limits;
 use alloc::sync::Arc;
 use denial::StoreClock;
 use filter::Filter;
@@ -220,16 +220,17 @@ impl DenyCache {
         self.has_unconfirmed.load(Ordering::Relaxed) != 0
     }
 
-    /// Returns the next unconfirmed block that is due to be resent, with its remaining time at `now_ms`.
+    /// Returns the next unconfirmed block that is due to be resent, with its remaining time at `now_ms` and its view.
     ///
     /// `now_ms` can be a time that the user has given, so resends are paced by `clock_ms`, from the clock of deadlines.
-    pub(crate) fn next_to_resend(&self, now_ms: u64, clock_ms: u64) -> Option<(OwnedKey, u64)> {
+    pub(crate) fn next_to_resend(&self, now_ms: u64, clock_ms: u64) -> Option<(OwnedKey, u64, Limits)> {
         let State { table, unconfirmed, .. } = &mut *self.state.lock();
         loop {
             let (id, key) = unconfirmed.next(clock_ms)?;
-            let left_ms = table.get(id).and_then(|entry| entry.unconfirmed_until_ms?.checked_sub(now_ms));
+            let Some(entry) = table.get(id) else { continue };
+            let left_ms = entry.unconfirmed_until_ms.and_then(|until_ms| until_ms.checked_sub(now_ms));
             if let Some(left_ms @ 1..=MAX_WINDOW_MS) = left_ms {
-                return Some((key.clone(), left_ms));
+                return Some((key.clone(), left_ms, entry.unconfirmed_limits));
             }
         }
     }

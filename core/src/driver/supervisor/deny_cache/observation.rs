@@ -32,10 +32,8 @@ impl Observation<'_> {
     pub(super) fn update_denial(&self, entry: &mut Entry, has_room: bool) {
         let Observation { ticket, sequence, .. } = *self;
         let is_newer = entry.denial.as_ref().is_none_or(|denial| denial.number < ticket.number);
-        let may_cache = is_newer
-            && ticket.caches_denial
-            && entry.returned_seq < ticket.number
-            && (has_room || entry.denial.is_some());
+        let may_cache =
+            is_newer && ticket.caches_denial && !entry.has_gained_since(ticket) && (has_room || entry.denial.is_some());
         match (ticket.to_send(self.operation), self.reply) {
             (Operation::Decide { take: true, .. }, Some(Reply::Decision(decision)))
                 if decision.kind == Kind::Denied =>
@@ -50,6 +48,7 @@ impl Observation<'_> {
                     entry.denial = None;
                 }
                 entry.note_taken(sequence);
+                entry.note_refilled(ticket.limits.refills, sequence);
             }
             // A read can find permits that the denial lacked, because another process may have refunded some.
             (Operation::Decide { take: false, .. } | Operation::Remaining(_), reply) => {
@@ -68,7 +67,12 @@ impl Observation<'_> {
             (Operation::Reset(_), _) => entry.end_reset(ticket.number, sequence),
             // A charge or a block changes the key, and a write without a reply may have done so. The denial can no longer
             // be repeated, but stays cached for the local fallback.
-            _ => entry.note_taken(sequence),
+            (_, reply) => {
+                entry.note_taken(sequence);
+                if reply.is_some() {
+                    entry.note_refilled(ticket.limits.refills, sequence);
+                }
+            }
         }
         if may_cache && let Some(decision) = self.denial_for_fallback() {
             let is_redundant = entry.denial.as_ref().is_some_and(|denial| denial.covers(&decision, self.now_ms));
@@ -127,6 +131,7 @@ impl Observation<'_> {
                 let will_resend = entry.unconfirmed_until_ms.is_some() || unconfirmed.push(entry.id, key);
                 if will_resend {
                     entry.unconfirmed_until_ms = entry.unconfirmed_until_ms.max(Some(until_ms));
+                    entry.unconfirmed_limits = ticket.limits;
                 }
                 return BlockChange::Missed { for_ms: until_ms.saturating_sub(now_ms).max(1), will_resend };
             }

@@ -2,9 +2,11 @@
 //!
 //! A field that ends in `_seq` is a sequence number: a reading of the cache's logical clock, or 0 for "never".
 
+use super::Ticket;
 use super::denial::CachedDenial;
 use crate::hash::Seed;
 use crate::key::{KeyRef, LONG, StoredKey};
+use crate::view::{Limits, Refills};
 use hashbrown::HashTable;
 
 /// A key in a form of fixed size, with its hash. A key of more than 64 bytes is replaced by its digest.
@@ -52,10 +54,15 @@ pub(super) struct Entry {
     pub(super) block: Option<Block>,
     /// The end of an *unconfirmed* block: one whose request has failed, and which waits to be resent.
     pub(super) unconfirmed_until_ms: Option<u64>,
+    /// The view that made that block. A block refills the key's buckets, so it is resent at the same rates.
+    pub(super) unconfirmed_limits: Limits,
     /// The number of requests in flight. The fields below only serve to detect events that race with those requests.
     pub(super) requests: u32,
     /// When this process last learned that it may have taken permits, or blocked the key.
     pub(super) taken_seq: u64,
+    /// When the store last confirmed such a write, and the highest rates at which those writes have refilled the key.
+    refilled_seq: u64,
+    highest_refills: Refills,
     /// When this process last returned permits, by a refund, a release or a reset.
     pub(super) returned_seq: u64,
     /// When a `reset` or `clear` last started.
@@ -79,6 +86,20 @@ impl Entry {
     pub(super) fn note_taken(&mut self, sequence: u64) {
         self.taken_seq = sequence;
         self.stop_repeating();
+    }
+
+    /// Records a confirmed write through a view with these rates. It can shorten the wait of a slower view.
+    pub(super) fn note_refilled(&mut self, refills: Refills, sequence: u64) {
+        self.denial.take_if(|denial| refills.exceeds(denial.limits.refills));
+        self.refilled_seq = sequence;
+        self.highest_refills = self.highest_refills.highest(refills);
+    }
+
+    /// Returns whether the key may have regained permits while a request was in flight: by a refund, a release or a
+    /// reset, or by a write through a faster view.
+    pub(super) fn has_gained_since(&self, ticket: &Ticket) -> bool {
+        let was_refilled = self.refilled_seq > ticket.number && self.highest_refills.exceeds(ticket.limits.refills);
+        was_refilled || self.returned_seq >= ticket.number
     }
 
     /// Keeps the denial for the local fallback, but no longer lets it answer a check in place of the store.

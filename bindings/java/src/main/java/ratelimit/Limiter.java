@@ -75,8 +75,13 @@ public final class Limiter implements AutoCloseable {
      * shares this limiter's options, waiting calls and statistics. Creating a view does not query the store, so you can
      * create one per request.
      *
+     * <p>A token bucket can have another capacity, and any rate that is at least the limiter's and a whole number of
+     * permits per the limiter's period. Used permits stay used, and refill at the rate of the view that you call. Use
+     * one rate per key at a time: a call through a faster view refills the key for all views. In a cluster, a bucket
+     * cannot change.
+     *
      * @param limits a policy string with the same algorithms and windows, in the same order. The limit of a window can
-     *     be higher, lower or 0. A token bucket cannot change
+     *     be higher, lower or 0
      */
     public Limiter withLimits(String limits) {
         return withLimits(Policy.parse(limits));
@@ -84,7 +89,7 @@ public final class Limiter implements AutoCloseable {
 
     /**
      * Returns a view: a limiter that applies these policies to the same counters. They must have the same algorithms
-     * and windows, in the same order, and a token bucket cannot change.
+     * and windows, in the same order. See {@link #withLimits(String)}.
      */
     public Limiter withLimits(List<Policy> policies) {
         return new Limiter(original, List.copyOf(policies));
