@@ -124,7 +124,7 @@ fn check_degraded(history: &History<'_>, made: Delivery<'_>, violations: &mut Vi
 }
 
 /// Returns the denial that a check would get, if the process has read that this charge used the key's last permit.
-fn denial_after_charge(source: &Request) -> Option<Decision> {
+pub(super) fn denial_after_charge(source: &Request) -> Option<Decision> {
     let is_charge = matches!(source.operation, Operation::Charge { .. }) && source.is_confirmed();
     let mut denial = source.decision().filter(|it| is_charge && it.is_allowed() && it.remaining == 0)?;
     denial.kind = Kind::Denied;

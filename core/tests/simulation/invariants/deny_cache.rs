@@ -1,6 +1,7 @@
 //! Invariant 7: the deny cache only repeats what the store would answer if no other process had acted.
 
 use super::Violations;
+use super::denials::denial_after_charge;
 use crate::history::{Delivery, History, NEVER, Request};
 use crate::scenario::{StoreKind, Verb};
 use ratelimit_core::driver::Operation;
@@ -20,14 +21,21 @@ pub(super) fn check(history: &History<'_>, violations: &mut Violations) {
         }
         let starts_lockout = own().any(|request| request.block_ms().is_some());
         violations.require(!starts_lockout, call, "7 a cached denial starts no lockout");
-        let mut sources = history.requests_for(slot).filter(|source| {
+        let sources = history.requests_for(slot).filter(|source| {
             let is_denial = source.decision().is_some_and(|source| source.kind == Kind::Denied);
             source.is_confirmed() && source.read < call.ended && is_denial
         });
         if decision.degraded {
-            let holds =
-                |source: &Request| call.ended.ms < source.sent.ms + source.decision().unwrap().retry_after_ms.unwrap();
-            violations.require(sources.any(holds), call, "7 the fallback repeats a denial only until its wait is over");
+            let holds = |source: &Request| {
+                let denial = source.denial().or_else(|| denial_after_charge(source));
+                let wait_ms = denial.filter(|it| it.kind == Kind::Denied).and_then(|it| it.retry_after_ms);
+                source.read < call.ended && wait_ms.is_some_and(|wait_ms| call.ended.ms < source.sent.ms + wait_ms)
+            };
+            violations.require(
+                history.requests_for(slot).any(holds),
+                call,
+                "7 the fallback repeats a denial only until its wait is over",
+            );
         } else if !starts_lockout {
             violations.require(
                 options.lockout_ms.is_none() || decision.blocked,
