@@ -317,7 +317,11 @@ impl Model {
         function.effects = effects;
         let write = function.invocation.write.as_ref().unwrap();
         let is_exact = write.old == old && write.new == new.encode();
-        let is_kept = write.expires_at_ms >= new.ends_ms(&self.calls[&runner].records) + EXPIRY_MARGIN_MS;
+        let records = &self.calls[&runner].records;
+        // A bucket has no leases. Its IDs are only a rival's tombstones, whose lifetime differs between its views.
+        let has_bucket = records.policies().iter().any(|policy| policy.data().refill.is_some());
+        let ends_ms = if has_bucket { records.ends_at(&new.record).unwrap() } else { new.ends_ms(records) };
+        let is_kept = write.expires_at_ms >= ends_ms + EXPIRY_MARGIN_MS;
         self.require(is_exact, runner, "19 once: a swap stores each call of its round once, in order, and no other");
         self.require(is_kept, runner, "18 rounds: a value outlasts its record by five minutes");
     }
