@@ -110,8 +110,8 @@ impl Network {
             request.reply = Some(reply);
             let views = &self.scenario.limits[request.limit];
             request.has_raised_remaining = before != after
-                && views.iter().any(|policies| {
-                    let view = Records::new(&views[0]).unwrap().with_policies(policies).unwrap();
+                && self.scenario.no_slower_views(request.limit, request.view).into_iter().any(|view| {
+                    let view = Records::new(&views[0]).unwrap().with_policies(&views[view]).unwrap();
                     let remaining = |value: &Value| {
                         view.apply(&mut value.record.clone(), Operation::Remaining(()), at_ms).unwrap().count()
                     };

@@ -82,7 +82,7 @@ pub(crate) struct Request {
     pub(crate) dropped: Stamp,
     /// Whether the result was read by a background task, because its caller had stopped waiting.
     pub(crate) is_late: bool,
-    /// Whether executing it raised `remaining` in some view.
+    /// Whether executing it raised `remaining` in some view that is no slower than its own.
     pub(crate) has_raised_remaining: bool,
 }
 
@@ -195,6 +195,11 @@ impl Request {
     pub(crate) fn frees_permits(&self) -> bool {
         use Operation::{Clear, Refund, Release, Reset};
         matches!(self.operation, Refund { .. } | Release { .. } | Reset(()) | Clear)
+    }
+
+    /// Returns whether it can write its key, which refills the key's buckets at the rates of its view.
+    pub(crate) fn refills_key(&self) -> bool {
+        self.is_check() || matches!(self.operation, Operation::Charge { .. } | Operation::Block { .. })
     }
 
     /// Returns the result that its caller has read.

@@ -326,11 +326,12 @@ impl Network {
             (request.applied, request.usage) = (applied, Some(usage));
             return Ok(Reply::Decision(as_decision(usage)));
         }
+        let compared = self.scenario.no_slower_views(request.limit, request.view);
         let remaining = || -> Vec<u32> {
             operation
                 .key()
                 .iter()
-                .flat_map(|key| views.iter().map(|view| view.remaining_at(*key, at_ms).unwrap()))
+                .flat_map(|key| compared.iter().map(|view| views[*view].remaining_at(*key, at_ms).unwrap()))
                 .collect()
         };
         let before = remaining();

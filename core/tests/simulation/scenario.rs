@@ -165,10 +165,10 @@ const LIMITS: [&[&str]; 11] = [
     &["sliding 3/2s by second; 12/day in UTC+01:45", "sliding 5/2s by second; 20/day in UTC+01:45"],
     &["sliding 3/1s", "sliding 8/1s"],
     &["sliding 3/30s", "sliding 20/30s", "sliding 1/30s"],
-    &["bucket 4 + 1/s"],
-    &["bucket 6 + 20/s"],
+    &["bucket 4 + 1/s", "bucket 4 + 5/s", "bucket 9 + 2/s"],
+    &["bucket 6 + 20/s", "bucket 6 + 60/s"],
     &["sliding 3/500ms; 10/20s", "sliding 6/500ms; 7/20s"],
-    &["bucket 5 + 2/s; sliding 8/10s", "bucket 5 + 2/s; sliding 16/10s"],
+    &["bucket 5 + 2/s; sliding 8/10s", "bucket 5 + 2/s; sliding 16/10s", "bucket 5 + 7/s; sliding 8/10s"],
 ];
 
 /// Four seconds before 15 November 2023 begins in UTC+01:45, so that most runs cross a calendar boundary.
@@ -321,6 +321,17 @@ impl Scenario {
     pub(crate) fn policies(&self, handle: usize) -> &[Policy] {
         let Handle { limit, view, .. } = self.handles[handle];
         &self.limits[limit][view]
+    }
+
+    /// Returns the refill of each bucket in a view. All views of a limit have the same periods.
+    pub(crate) fn refills(&self, limit: usize, view: usize) -> Vec<u64> {
+        self.limits[limit][view].iter().filter_map(|policy| policy.data().refill).collect()
+    }
+
+    /// Returns the views of a limit that are no slower than `view`. A write through it can refill the others.
+    pub(crate) fn no_slower_views(&self, limit: usize, view: usize) -> Vec<usize> {
+        let views = 0..self.limits[limit].len();
+        views.filter(|other| self.refills(limit, *other) >= self.refills(limit, view)).collect()
     }
 
     /// Converts a time of the processes to the store's clock.

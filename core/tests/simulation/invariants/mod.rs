@@ -10,6 +10,7 @@ mod freezes;
 mod grants;
 mod liveness;
 mod provisional;
+mod rates;
 mod round_trips;
 mod swap;
 mod usage;
@@ -49,6 +50,7 @@ pub(crate) fn check(history: &History<'_>) -> Vec<(String, usize)> {
         round_trips::check,
         freezes::check,
         swap::check,
+        rates::check,
     ];
     let mut violations = Violations::default();
     checks.iter().for_each(|check| check(history, &mut violations));
