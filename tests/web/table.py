@@ -310,6 +310,14 @@ def plan(permits: int) -> list[str]:
     return [f"x-plan: sliding {permits}/hour"]
 
 
+def bucket(capacity: int, per_hour: int) -> list[str]:
+    return [f"x-plan: bucket {capacity} + {per_hour}/hour"]
+
+
+def shown_bucket(capacity: int, left: int, fill_s: int) -> dict[str, str]:
+    return shown(("api", capacity, left)) | {"ratelimit-policy": f'"api";q={capacity};w={fill_s}'}
+
+
 LOCKED = {"ratelimit-policy": '"default";q=1;w=600', "ratelimit": LAST["ratelimit"]} | WAIT
 # The wait of an hour can only come from the lockout.
 LOGIN: Limit = {"limit": "sliding 1/10m", "lockout_ms": 3_600_000, "key": "header"}
@@ -326,6 +334,18 @@ QUOTAS = [
             Step(429, plan(0), fields={"ratelimit-policy": '"api";q=0;w=3600', "ratelimit": '"api";a=0;r=0'}),
             Step(500, ["x-plan: sliding 4/day"]),
             Step(200, plan(4), fields=shown(("api", 4, 1))),
+        ],
+    ),
+    Row(
+        "quota-bucket-plan",
+        [{"limit": "bucket 1 + 1/day", "name": "api", "plan": "function", "refund_if": "failure"}],
+        [
+            Step(200, bucket(4, 1), fields=shown_bucket(4, 3, 14400), body="remaining=3"),
+            Step(500, [*bucket(4, 1), "x-status: 500"]),
+            Step(200, bucket(2, 1), fields=shown_bucket(2, 0, 7200)),
+            Step(429, bucket(2, 1), fields=shown_bucket(2, 0, 7200) | WAIT, body=used_up("api")),
+            Step(200, bucket(4, 2), body="remaining=1"),
+            Step(500, ["x-plan: bucket 4 + 1/2d"]),
         ],
     ),
     Row(
