@@ -25,11 +25,11 @@ function codeOf(page, heading) {
   return blocksOf(text.split(`\n## ${heading}\n`)[1].split("\n## ")[0]).join("");
 }
 
-/** Runs a section on `memory://`, where a test can set the clock, and returns one of its functions. */
-async function loadRecipe(page, heading, name) {
-  const file = join(folder, `${name}.mjs`);
+/** Runs a section on `memory://`, where a test can set the clock, and returns the value of an expression. */
+async function loadRecipe(page, heading, expression) {
+  const file = join(folder, `${heading}.mjs`);
   const { code } = transformSync(codeOf(page, heading).replace(REDIS, "memory://"), { loader: "ts" });
-  writeFileSync(file, `${code}export default ${name};`);
+  writeFileSync(file, `const app = { use() {} };\n${code}export default ${expression};`);
   return (await import(pathToFileURL(file))).default;
 }
 
@@ -63,14 +63,49 @@ for (const [timeZone, midnight, hours] of [
   });
 }
 
-test("the rate of a bucket follows the plan", async (context) => {
-  const mayCall = await loadRecipe("plans.md", "Give each plan its own bucket rate", "mayCall");
-  const calls = (customer, plan, count = 601) => allowed(count, () => mayCall(customer, plan));
+test("the bucket of a tenant follows its setting", async (context) => {
+  const names = "{ bucket, saveSetting, settings, FREE }";
+  const { bucket, saveSetting, settings, FREE } = await loadRecipe(
+    "plans.md",
+    "Give each tenant its own bucket",
+    names,
+  );
+  const calls = (tenant) => allowed(200, () => bucket(settings.get(tenant) ?? FREE).allow(tenant));
   freezeTime(context, "2027-01-01T00:00Z");
-  assert.deepEqual([await calls("ada", "free"), await calls("bob", "paid")], [60, 600]);
+  assert.deepEqual([await calls("ada"), await calls("bob")], [10, 10]);
+  await saveSetting("bob", { burst: 100, perMinute: 600 });
+  assert.deepEqual([await calls("ada"), await calls("bob")], [0, 90]);
   context.mock.timers.tick(1000);
-  assert.deepEqual([await calls("ada", "free"), await calls("bob", "paid")], [1, 10]);
-  assert.deepEqual([await calls("eve", "free", 30), await calls("eve", "paid")], [30, 300]);
+  await assert.rejects(
+    saveSetting("bob", { burst: 100, perMinute: 59 }),
+    /nearest that fits is bucket 100 \+ 3600\/hour$/,
+  );
+  assert.deepEqual([await calls("ada"), await calls("bob")], [1, 10]);
+  await saveSetting("bob", { burst: 20, perMinute: 60 });
+  assert.equal(await calls("bob"), 20);
+});
+
+test("an adaptive client finds the rate of an API", async (context) => {
+  const [clock, jobs, latencyMs] = [new ManualClock(0), 500, 50];
+  context.after(setClock(clock));
+  const api = new Limiter("bucket 5 + 40/second", { clock });
+  const replies = [];
+  const send = () => {
+    const response = new Response(null, { status: api.allow("client") ? 200 : 429 });
+    return new Promise((resolve) => replies.push({ atMs: clock.nowMs + latencyMs, deliver: () => resolve(response) }));
+  };
+  const client = new (await loadRecipe("pacing.md", "Adapt the rate to 429s", "AdaptiveClient"))();
+  let done = 0;
+  for (let job = 0; job < jobs; job++) client.call(send).then(() => (done += 1));
+  while (done < jobs) {
+    assert.ok(clock.nowMs < 30_000);
+    clock.advance(5);
+    while (replies[0]?.atMs <= clock.nowMs) replies.shift().deliver();
+    await setImmediate();
+  }
+  const { denied } = api.stats();
+  const [used, rejected] = [jobs / ((40 * clock.nowMs) / 1000), denied / (jobs + denied)];
+  assert.ok(used >= 0.8 && rejected < 0.05, `${used} used, ${rejected} rejected`);
 });
 
 test("jobs keep their distance after a stall", async (context) => {

@@ -2,8 +2,10 @@
 
 import asyncio
 import re
+from collections import defaultdict
 from datetime import timedelta
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
@@ -12,6 +14,7 @@ from conftest import Redis
 from freezegun import freeze_time
 from interpreter import said
 
+from ratelimit import Limiter
 from ratelimit.testing import ManualClock, use_clock
 
 GUIDES = Path(__file__).parents[3] / "docs/guides"
@@ -52,17 +55,52 @@ def test_a_daily_quota_lasts_until_local_midnight(time_zone: str, midnight_utc: 
         assert exports() == 10
 
 
-def test_the_rate_of_a_bucket_follows_the_plan() -> None:
-    may_call, clock = recipe("plans.md", "Give each plan its own bucket rate")["may_call"], ManualClock()
+def test_the_bucket_of_a_tenant_follows_its_setting() -> None:
+    names, clock = recipe("plans.md", "Give each tenant its own bucket"), ManualClock()
+    save_setting = names["save_setting"]
 
-    def calls(customer: str, plan: str, count: int = 601) -> int:
-        return sum(may_call(customer, plan) for _ in range(count))
+    def calls(tenant: str) -> int:
+        view = names["bucket"](*names["settings"].get(tenant, names["FREE"]))
+        return sum(view.allow(tenant) for _ in range(200))
 
     with use_clock(clock):
-        assert (calls("ada", "free"), calls("bob", "paid")) == (60, 600)
+        assert (calls("ada"), calls("bob")) == (10, 10)
+        save_setting("bob", 100, 600)
+        assert (calls("ada"), calls("bob")) == (0, 90)
         clock.advance(1000)
-        assert (calls("ada", "free"), calls("bob", "paid")) == (1, 10)
-        assert (calls("eve", "free", 30), calls("eve", "paid")) == (30, 300)
+        with pytest.raises(ValueError, match=r"the nearest that fits is bucket 100 \+ 3600/hour$"):
+            save_setting("bob", 100, 59)
+        assert (calls("ada"), calls("bob")) == (1, 10)
+        save_setting("bob", 20, 60)
+        assert calls("bob") == 20
+
+
+def test_an_adaptive_client_finds_the_rate_of_an_api() -> None:
+    clock, jobs, latency_ms = ManualClock(0), 500, 50
+    api = Limiter("bucket 5 + 40/second", clock=clock)
+    replies: dict[int, asyncio.Event] = defaultdict(asyncio.Event)
+
+    async def send() -> SimpleNamespace:
+        status_code = 200 if api.allow("client") else 429
+        await replies[clock.now_ms + latency_ms].wait()
+        return SimpleNamespace(status_code=status_code)
+
+    async def run_jobs() -> None:
+        client = recipe("pacing.md", "Adapt the rate to 429s")["AdaptiveClient"]()
+        done = asyncio.gather(*(client.call(send) for _ in range(jobs)))
+        while not done.done():
+            assert clock.now_ms < 30_000
+            clock.advance(5)
+            replies[clock.now_ms].set()
+            for _ in range(8):
+                await asyncio.sleep(0)
+        await done
+
+    with use_clock(clock):
+        asyncio.run(run_jobs())
+    used, rejected = jobs / (40 * clock.now_ms / 1000), api.stats().denied / (jobs + api.stats().denied)
+    assert used >= 0.8
+    assert rejected < 0.05
 
 
 def test_jobs_keep_their_distance_after_a_stall() -> None:
