@@ -1,9 +1,9 @@
 """Starts a throwaway PostgreSQL on a loopback port, for tests and benchmarks. It works as root and as an ordinary user.
 
-    postgres.py [--port PORT] [--pooler] [--tls]
+    postgres.py [--port PORT] [--tls] [--standby] [--set SETTING] [--pooler | --pgpool] [--pooler-set SETTING]
 
 Tests in other languages run it as a program. It prints a URL, and stops the server when its input ends. Each input line
-is a signal such as -STOP, or SQL, and gets one line in reply.
+is a signal such as -STOP, `failover`, or SQL, and gets one line in reply.
 """
 
 import argparse
@@ -136,6 +136,13 @@ class Server:
             self.process.send_signal(number)
             self.process.wait()
 
+    def fail_over_to(self, standby: "Server") -> None:
+        """An orderly shutdown sends the rest of the WAL to a standby that is streaming."""
+        while self.sql("SELECT state FROM pg_stat_replication") != "streaming":
+            time.sleep(0.02)
+        self.stop(signal.SIGINT)
+        standby.sql("SELECT pg_promote()")
+
     def psql(self) -> list[str]:
         login = ["-h", str(self.directory), "-p", str(self.port), "-U", USER, "-d", "postgres"]
         return [program("psql"), "-XqAt", "-v", "ON_ERROR_STOP=1", *login]
@@ -162,6 +169,37 @@ class Server:
             finally:
                 process.kill()
 
+    @contextmanager
+    def pgpool(self, *settings: str, port: int = 0, standby: "Server | None" = None) -> Iterator[str]:
+        """Runs Pgpool-II, which balances reads between this server and a standby, and yields its URL."""
+        port, passwords = port or free_port(), self.write("pool_passwd", f"{USER}:TEXT{PASSWORD}\n")
+        values: dict[str, object] = {
+            "backend_clustering_mode": "streaming_replication",
+            "listen_addresses": "127.0.0.1",
+            "port": port,
+            "pcp_listen_addresses": "",
+            "num_init_children": 8,
+            "pool_passwd": passwords,
+            "pid_file_name": self.directory / "pgpool.pid",
+            "sr_check_user": USER,
+            "sr_check_password": PASSWORD,
+        }
+        for name in ["socket_dir", "pcp_socket_dir", "wd_ipc_socket_dir", "logdir", "memqcache_oiddir"]:
+            values[name] = self.directory
+        for index, server in enumerate([self, standby] if standby else [self]):
+            values[f"backend_hostname{index}"] = "127.0.0.1"
+            values[f"backend_port{index}"] = server.port
+            values[f"backend_weight{index}"] = 1
+        lines = [*(f"{name} = '{value}'" for name, value in values.items()), *settings, ""]
+        files = ["-f", self.write("pgpool.conf", "\n".join(lines)), "-F", self.write("pcp.conf", "")]
+        with self.spawn("pgpool", "-n", "-D", *files) as process:
+            try:
+                self.wait_for(process, port)
+                yield self.url.replace(f":{self.port}/", f":{port}/")
+            finally:
+                # Unlike SIGKILL, this also ends its children, and frees its shared memory.
+                process.send_signal(signal.SIGINT)
+
 
 @contextmanager
 def running(
@@ -184,19 +222,40 @@ def running(
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--port", type=int, default=0)
-    parser.add_argument("--pooler", action="store_true")
     parser.add_argument("--tls", action="store_true")
+    parser.add_argument("--standby", action="store_true", help="add a standby, behind Pgpool or as a second host")
+    parser.add_argument("--set", action="append", default=[], help="a setting of the servers")
+    parser.add_argument("--pooler", action="store_true", help="run PgBouncer in front")
+    parser.add_argument("--pgpool", action="store_true", help="run Pgpool in front")
+    parser.add_argument("--pooler-set", action="append", default=[], help="a setting of PgBouncer or Pgpool")
     arguments = parser.parse_args()
+    settings = ["fsync=off", *arguments.set]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     with ExitStack() as stack:
-        server = stack.enter_context(running("fsync=off", port=0 if arguments.pooler else arguments.port))
+        is_pooled = arguments.pooler or arguments.pgpool
+        server = stack.enter_context(running(*settings, port=0 if is_pooled else arguments.port))
         if arguments.tls:
-            server.restart_with_tls("fsync=off")
-        print(stack.enter_context(server.pooler(port=arguments.port)) if arguments.pooler else server.url, flush=True)
+            server.restart_with_tls(*settings)
+        standby = stack.enter_context(running(*settings, standby_of=server)) if arguments.standby else None
+        if arguments.pooler:
+            url = stack.enter_context(server.pooler(*arguments.pooler_set, port=arguments.port))
+        elif arguments.pgpool:
+            url = stack.enter_context(server.pgpool(*arguments.pooler_set, port=arguments.port, standby=standby))
+        elif standby:
+            url = server.url.replace(f":{server.port}/", f":{server.port},127.0.0.1:{standby.port}/")
+        else:
+            url = server.url
+        print(url, flush=True)
         for line in map(str.strip, sys.stdin):
+            reply = ""
             if line.startswith("-"):
                 server.send_signal(signal.Signals[f"SIG{line[1:]}"])
-            print("" if line.startswith("-") else server.sql(line).replace("\n", ";"), flush=True)
+            elif line == "failover" and standby:
+                server.fail_over_to(standby)
+                server = standby
+            else:
+                reply = server.sql(line).replace("\n", ";")
+            print(reply, flush=True)
 
 
 if __name__ == "__main__":

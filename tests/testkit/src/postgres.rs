@@ -24,7 +24,8 @@ impl PostgresServer {
         PostgresServer { url: read_line(&mut replies), helper: Mutex::new((helper, replies)) }
     }
 
-    /// Sends a signal such as `-STOP`, or runs SQL and returns its rows, separated by semicolons. Panics if that fails.
+    /// Sends a signal such as `-STOP`, promotes the standby for `failover`, or runs SQL and returns its rows, separated
+    /// by semicolons. Panics if that fails.
     pub fn run(&self, line: &str) -> String {
         let (helper, replies) = &mut *self.helper.lock().expect("no command has failed");
         writeln!(helper.stdin.as_ref().expect("it is piped"), "{}", line.replace('\n', " ")).expect("the helper runs");
