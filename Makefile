@@ -91,6 +91,7 @@ licenses: build-licenses ## Regenerate LICENSE-THIRD-PARTY after a change to Car
 
 check-rust-projects: ## Build the manual's Rust examples in new projects, with only the crates that they name
 check-mongodb: ## Test the example for MongoDB, on a server from conda-forge
+check-postgres-slow: ## Test the PostgreSQL store behind Pgpool, in a failover, and with a million rows
 check-licenses: ## Fail if LICENSE-THIRD-PARTY is stale, or a license is not in the allowlist
 
 test-recovery: ## Overload and stall each remote store, and print how it recovers. Needs an idle machine

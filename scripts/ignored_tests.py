@@ -12,7 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from steps import BURST, REST, TEST
+from steps import BURST, PACKAGES, REST, TEST
 
 NOT_FOR_CI = ("helper: ", "manual: ")
 # These tests mostly wait for a server or a timer.
@@ -30,9 +30,9 @@ def ignored_in(program: str, filters: list[str]) -> dict[str, str]:
 
 
 def is_known(reason: str) -> bool:
-    """Returns whether a step of CI selects this reason, or the test is not meant to run there."""
+    """Returns whether a step selects this reason, or the test is not meant to run in one."""
     return reason.startswith(NOT_FOR_CI) or any(
-        f'--reason "{reason}"' in step.script for step in (TEST | REST | BURST).values()
+        f'--reason "{reason}"' in step.script for step in (TEST | REST | BURST | PACKAGES).values()
     )
 
 

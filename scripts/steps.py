@@ -406,6 +406,9 @@ PACKAGES = {
     "check-last-release": beside_release(LAST_RELEASE, "last_release.py", "build-last-release"),
     "check-earlier-release": beside_release(RELEASE_WITHOUT_LEASE_IDS, "earlier_release.py", "build-earlier-release"),
     "check-mongodb": Step(pytest("../tests/databases -m mongodb"), "build-wheel build-venv-all", "mongod"),
+    "check-postgres-slow": Step(
+        ignored("slow, needs postgres", "needs pgpool"), "build-rust-tests", "postgresql pgpool"
+    ),
     # Old frameworks use what Python and their own dependencies have deprecated since.
     "check-oldest-frameworks": Step(
         venv("oldest", "python/requirements-oldest.txt")

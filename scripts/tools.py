@@ -97,6 +97,7 @@ TOOLS = {
     "nutcracker": Tool("nutcracker", "nutcracker"),
     "openssl": Tool("openssl", "openssl"),
     "pgbouncer": Tool("pgbouncer", "pgbouncer"),
+    "pgpool": Tool("pgpool2", "pgpool-ii"),
     "php": Tool("php-cli", "php"),
     "pkg-config": Tool("pkg-config", "pkgconf"),
     "postgresql": Tool("postgresql procps", "postgresql", f"command -v pgrep && {{ {HAS_POSTGRES}; }}"),

@@ -5,6 +5,7 @@ use crate::connection::Connection;
 use crate::context::Context;
 use crate::errors::{MISSING_TABLE, classify, code, with_code};
 use crate::message::Message;
+use crate::preparing;
 use crate::row::{last_row, require_writable};
 use crate::scan::catalogs;
 use crate::sql::{self, CLEANUP_ROWS, HOLD_MS, RowKey};
@@ -88,12 +89,23 @@ impl Batch {
         result
     }
 
+    /// A missing or duplicate statement aborts the transaction before its commit, so the repeat counts nothing twice.
     async fn transact(&mut self, connection: &mut Connection, context: &Context) -> io::Result<()> {
+        let prepares = preparing::is_enabled(connection, context) && self.calls.len() <= MAX_PREPARED_KEYS;
+        match self.attempt(connection, context, prepares).await {
+            Err(error) if preparing::stop_after(&error, context) => {
+                // A batch that writes nothing replies before its commit.
+                if self.calls.is_empty() { Ok(()) } else { self.attempt(connection, context, false).await }
+            }
+            result => result,
+        }
+    }
+
+    async fn attempt(&mut self, connection: &mut Connection, context: &Context, prepares: bool) -> io::Result<()> {
         let recorders = Vec::from_iter(self.calls.values().flatten().filter_map(|call| call.recorder.clone()));
         let samples = Vec::from_iter(self.calls.values().flatten().flat_map(|call| call.samples.clone()));
         let has_long_lease = self.calls.values().flatten().any(Call::is_for_long_lease);
         let commit = if has_long_lease { context.url.long_lease_commit } else { context.url.synchronous_commit };
-        let prepares = context.url.prepares && self.calls.len() <= MAX_PREPARED_KEYS;
         let mut read = Message::new(prepares);
         sql::begin(&mut read, commit, self.timeout_ms(), connection.is_known_linux);
         read.times_out = true;

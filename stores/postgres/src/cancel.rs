@@ -7,7 +7,7 @@ use crate::stream::{Negotiated, Stream};
 use crate::tls::Security;
 use ratelimit_shared::net::connect_tcp;
 use std::io;
-use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, duplex};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio_postgres::CancelToken;
 
 pub(crate) async fn cancel(token: CancelToken, route: &Route, security: &Security) -> io::Result<()> {
@@ -22,9 +22,23 @@ pub(crate) async fn cancel(token: CancelToken, route: &Route, security: &Securit
         route => route.connect().await?,
     };
     // tokio-postgres would close the socket at once. As libpq does, we wait until a pooler has forwarded the request.
-    let (buffer, mut request) = duplex(1_024);
-    token.cancel_query_raw(&mut Stream::plain(buffer), Negotiated).await.map_err(convert)?;
-    copy(&mut request, &mut stream).await?;
+    stream.write_all(&encode(&token).await?).await?;
     stream.flush().await?;
     stream.read(&mut [0]).await.map(drop)
+}
+
+/// Returns the process ID from the login's `BackendKeyData`. tokio-postgres reveals it only in a cancel request, after
+/// the length and the request's code.
+pub(crate) async fn process_id(token: &CancelToken) -> io::Result<u32> {
+    let request = encode(token).await?;
+    request.get(8..).unwrap_or_default().read_u32().await
+}
+
+/// Returns the bytes of a cancel request, without sending it.
+async fn encode(token: &CancelToken) -> io::Result<Vec<u8>> {
+    let (writer, mut reader) = duplex(1_024);
+    token.cancel_query_raw(&mut Stream::plain(writer), Negotiated).await.map_err(convert)?;
+    let mut request = Vec::new();
+    reader.read_to_end(&mut request).await?;
+    Ok(request)
 }

@@ -1,6 +1,6 @@
 //! A connection that has logged in, and runs statements.
 
-use crate::cancel::cancel;
+use crate::cancel::{cancel, process_id};
 use crate::message::{Message, Prepared};
 use crate::pending::Target;
 use crate::route::Route;
@@ -9,6 +9,7 @@ use crate::stream::Stream;
 use crate::url::Url;
 use crate::wire::{Request, Response, Wire};
 use ratelimit_shared::net::{LastUse, within};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, mem};
@@ -28,6 +29,10 @@ pub(crate) struct Connection {
     pub(crate) is_known_linux: bool,
     /// Whether a batch has lately read which database this is. A pooler can change that.
     pub(crate) is_identified: bool,
+    /// Whether no pooler or proxy is between it and its session. `None` until that is probed.
+    pub(crate) is_direct: Option<bool>,
+    /// The address of this end, if it uses TCP.
+    pub(crate) local_address: Option<SocketAddr>,
     /// The index of its server in the URL.
     pub(crate) server: usize,
     /// Where it has logged in.
@@ -44,11 +49,13 @@ pub(crate) struct Connection {
 impl Connection {
     pub(crate) fn new(stream: Stream, route: Route, cancel_token: CancelToken, claims_writable: bool) -> Connection {
         Connection {
+            local_address: stream.local_address,
             wire: Some(Wire::new(stream)),
             prepared: Prepared::default(),
             claims_writable,
             is_known_linux: false,
             is_identified: false,
+            is_direct: None,
             server: 0,
             target: None,
             last_use: LastUse::now(),
@@ -65,6 +72,11 @@ impl Connection {
 
     pub(crate) fn is_lost(&self) -> bool {
         self.wire.is_none()
+    }
+
+    /// Returns the process ID that the server has sent at the login.
+    pub(crate) async fn login_pid(&mut self) -> io::Result<u32> {
+        process_id(&self.cancel_token).await
     }
 
     /// Runs statements in one round trip, and returns the rows of each `SELECT`. An error rolls back.

@@ -134,7 +134,7 @@ pub(crate) fn is_rejection(error: &io::Error) -> bool {
     server_error(error).is_some_and(|error| error.is_rejection)
 }
 
-fn lacks_prepared_statements(error: &io::Error) -> bool {
+pub(crate) fn lacks_prepared_statements(error: &io::Error) -> bool {
     server_error(error).is_some_and(ServerError::lacks_prepared_statements)
 }
 

@@ -54,7 +54,7 @@ impl Handshake {
         self.progress.reach(Stage::Connected);
         if !security.request(&mut socket).await? {
             self.progress.reach(Stage::Answered);
-            return self.log_in(Route::Plain(ip), Stream::plain(socket)).await;
+            return self.log_in(Route::Plain(ip), Stream::tcp(socket)).await;
         }
         if !security.is_direct {
             self.progress.reach(Stage::Answered);

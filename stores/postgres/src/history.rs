@@ -6,7 +6,7 @@ use crate::tables::Tables;
 use ratelimit_shared::PerProcess;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicU8;
+use std::sync::atomic::{AtomicBool, AtomicU8};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A URL with a rotating token is a new one each time. Above this many, the URLs without a store are forgotten.
@@ -22,6 +22,8 @@ pub(crate) struct History {
     /// Which reading of an ambiguous URL has connected, or 0.
     pub(crate) reading: AtomicU8,
     pub(crate) tables: Tables,
+    /// Whether a connection that seemed direct has reported a missing or duplicate prepared statement.
+    pub(crate) has_lost_statements: AtomicBool,
 }
 
 impl History {

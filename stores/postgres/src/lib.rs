@@ -22,6 +22,7 @@ mod logins;
 mod message;
 mod parameters;
 mod pending;
+mod preparing;
 mod protections;
 mod readings;
 mod route;

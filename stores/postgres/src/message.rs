@@ -1,4 +1,4 @@
-//! The statements of one round trip. Their values are literals, or under `ratelimit_prepare=on` parameters.
+//! The statements of one round trip. Their values are literals, or parameters if it prepares them.
 
 use crate::wire::Request;
 use ratelimit_shared::hex;

@@ -25,7 +25,7 @@ impl Route {
     /// Opens a socket, without TLS.
     pub(crate) async fn connect(&self) -> io::Result<Stream> {
         match self {
-            Route::Plain(ip) | Route::Tls(ip, _) => connect_tcp(*ip).await.map(Stream::plain),
+            Route::Plain(ip) | Route::Tls(ip, _) => connect_tcp(*ip).await.map(Stream::tcp),
             Route::Unix(path) => Stream::unix(path).await,
         }
     }

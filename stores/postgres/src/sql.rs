@@ -11,6 +11,7 @@ use ratelimit_core::driver::{StoredRow, stack_text};
 use ratelimit_shared::catalog::{MAX_ENTRIES, lifetime_ms};
 use ratelimit_shared::{hex, identity};
 use sha2::{Digest, Sha256};
+use std::net::SocketAddr;
 
 const MINUTE_MS: u64 = 60_000;
 
@@ -81,6 +82,20 @@ pub(crate) fn create_tables(is_durable: bool) -> String {
          IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'ratelimit') THEN CREATE SCHEMA ratelimit; END IF; \
          IF {COUNT_TABLES} < 2 THEN \
          IF {PUBLISHES_ALL} AND NOT {is_durable} THEN {unlogged} ELSE {TABLES} END IF; END IF; END $$; COMMIT"
+    )
+}
+
+/// Returns a row if the session has this process ID and this client. Most poolers make up the ID. Pgpool forwards a real
+/// one, so only the address reveals it. It can send a prepared read to a standby, which loses counts without any error.
+///
+/// A session that matches also gets a short TCP keepalive. No timeout runs between the messages of a prepared round trip,
+/// so a client whose machine vanishes there would keep its locks for two hours.
+pub(crate) fn probe(login_pid: u32, client: SocketAddr) -> String {
+    format!(
+        "SELECT set_config('tcp_keepalives_idle', '5', false), set_config('tcp_keepalives_interval', '5', false) \
+         WHERE pg_backend_pid() = {login_pid} AND inet_client_addr() = '{}' AND inet_client_port() = {}",
+        client.ip(),
+        client.port()
     )
 }
 

@@ -3,10 +3,13 @@
 use crate::pending::{Progress, Stage};
 use std::future::{Ready, ready};
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
 use tokio_postgres::tls::{ChannelBinding, TlsConnect, TlsStream};
+use tokio_rustls::client;
 
 pub(crate) trait Io: AsyncRead + AsyncWrite + Send {}
 
@@ -16,17 +19,25 @@ impl<T: AsyncRead + AsyncWrite + Send> Io for T {}
 pub(crate) struct Stream {
     pub(crate) io: Pin<Box<dyn Io>>,
     pub(crate) binding: Option<Vec<u8>>,
+    /// The address of this end, if it is a TCP socket.
+    pub(crate) local_address: Option<SocketAddr>,
     /// Is told of the first byte that the server sends.
     pub(crate) progress: Option<Progress>,
 }
 
 impl Stream {
     pub(crate) fn plain(socket: impl Io + 'static) -> Stream {
-        Stream { io: Box::pin(socket), binding: None, progress: None }
+        Stream { io: Box::pin(socket), binding: None, local_address: None, progress: None }
     }
 
-    pub(crate) fn encrypted(socket: impl Io + 'static, binding: Option<Vec<u8>>) -> Stream {
-        Stream { io: Box::pin(socket), binding, progress: None }
+    pub(crate) fn tcp(socket: TcpStream) -> Stream {
+        let local_address = socket.local_addr().ok();
+        Stream { local_address, ..Stream::plain(socket) }
+    }
+
+    pub(crate) fn encrypted(socket: client::TlsStream<TcpStream>, binding: Option<Vec<u8>>) -> Stream {
+        let local_address = socket.get_ref().0.local_addr().ok();
+        Stream { io: Box::pin(socket), binding, local_address, progress: None }
     }
 
     #[cfg(not(unix))]

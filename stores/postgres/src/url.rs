@@ -32,8 +32,8 @@ pub(crate) struct Url {
     pub(crate) servers: Vec<Server>,
     login: Config,
     password_file: Option<File>,
-    /// The value of `ratelimit_prepare`.
-    pub(crate) prepares: bool,
+    /// The value of `ratelimit_prepare`, if the URL has one.
+    pub(crate) prepares: Option<bool>,
     pub(crate) security: Security,
     pub(crate) synchronous_commit: &'static str,
     /// The same for a transaction that takes or frees a long lease.
@@ -88,9 +88,10 @@ impl Url {
         let of_session =
             parameters.commit_option().and_then(|mode| COMMIT_MODES.into_iter().find(|known| *known == mode));
         let commit = parameters.choice("synchronous_commit", &COMMIT_MODES)?.or(of_session);
-        let prepare = parameters.get("ratelimit_prepare").unwrap_or("off");
-        let prepares = as_boolean(prepare)
-            .ok_or_else(|| invalid(&format!("has {prepare:?} as ratelimit_prepare; write on or off")))?;
+        let prepares = parameters.get("ratelimit_prepare").map(|text| {
+            as_boolean(text).ok_or_else(|| invalid(&format!("has {text:?} as ratelimit_prepare; write on or off")))
+        });
+        let prepares = prepares.transpose()?;
         let password_file = parameters.get("password_file").map(|path| File::new(SUBJECT, "password_file", path));
         Ok(Url {
             servers: servers(parameters)?,

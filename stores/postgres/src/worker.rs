@@ -7,6 +7,7 @@ use crate::connection::Connection;
 use crate::context::Context;
 use crate::errors::{STARVED, classify, is_database_missing, is_lasting, needs_reconnect};
 use crate::history::History;
+use crate::preparing;
 use futures_util::future::{BoxFuture, Either, FutureExt, select, select_all};
 use ratelimit_core::driver::{Failure, Health};
 use ratelimit_shared::net::{Backoff, lifetime_ms, reconnect_after_ms, within};
@@ -439,6 +440,10 @@ fn start(
         let began = Instant::now();
         let result = within(time_ms, batch.run(&mut connection, &context)).await;
         let took_ms = now_ms() - began_ms;
+        if result.is_ok() {
+            // The callers have their replies, so a connection's first batch does not wait for this.
+            let _ = timeout(Duration::from_millis(time_ms), preparing::probe(&mut connection, &context)).await;
+        }
         let cleanup = match result {
             Ok(()) if cleans => Some(within(time_ms, batch.clean(&mut connection)).await),
             _ => None,

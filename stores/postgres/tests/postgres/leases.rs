@@ -77,7 +77,7 @@ async fn the_calls_of_one_batch_see_each_other() {
 #[ignore = "needs postgres"]
 async fn a_put_has_the_statements_of_a_check_and_a_denial_writes_nothing() {
     let server = PostgresServer::start(&[]);
-    let wide = open_url(&format!("{}?options=-c+log_parser_stats%3Don", server.url), WIDE);
+    let wide = open_url(&format!("{}?ratelimit_prepare=off&options=-c+log_parser_stats%3Don", server.url), WIDE);
     let view = wide.with_policies(&Policy::parse_stack("sliding 2/minute").unwrap()).unwrap();
     let log = || server.run("SELECT pg_read_file(current_setting('data_directory') || '/../log')");
     // The second call follows the first cleanup.

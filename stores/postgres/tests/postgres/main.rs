@@ -8,6 +8,7 @@ mod failovers;
 mod format;
 mod leases;
 mod logins;
+mod preparing;
 #[path = "../../../redis/tests/redis/leases/replay.rs"]
 mod replay;
 mod rows;

@@ -11,10 +11,10 @@ use tokio_postgres::{Config, NoTls};
 
 #[tokio::test]
 #[ignore = "needs postgres"]
-async fn a_sequential_check_has_ten_statements_of_which_four_are_planned() {
+async fn an_unprepared_check_has_ten_statements_of_which_four_are_planned() {
     let server = PostgresServer::start(&[]);
     let options = "-c+log_parser_stats%3Don+-c+debug_print_plan%3Don";
-    let counts = open(&format!("{}?options={options}", server.url), "sliding 5/day");
+    let counts = open(&format!("{}?ratelimit_prepare=off&options={options}", server.url), "sliding 5/day");
     let log = || server.run("SELECT pg_read_file(current_setting('data_directory') || '/../log')");
     // The second call follows the first cleanup.
     for _ in 0..2 {
@@ -61,7 +61,7 @@ async fn a_prepared_check_plans_nothing_and_uses_the_index_of_a_small_table() {
 #[ignore = "needs postgres"]
 async fn prepared_batches_of_any_size_share_the_counters_of_others() {
     let server = PostgresServer::start(&[]);
-    let urls = [server.url.clone(), format!("{}?ratelimit_prepare=on", server.url)];
+    let urls = ["off", "on"].map(|value| format!("{}?ratelimit_prepare={value}", server.url));
     let [plain, prepared] = urls.map(|url| open(&url, "sliding 5/day"));
     for size in [1, 1, 2, 8, 9] {
         let keys = Vec::from_iter((0..size).map(|number| [number, 0, 255, b'\\']));
@@ -117,7 +117,7 @@ async fn each_batch_has_its_settings_and_leaves_none_in_a_pooled_session() {
     let socket = TcpStream::connect(host_of(&server.url)).await.unwrap();
     let (client, driver) = server.url.parse::<Config>().unwrap().connect_raw(socket, NoTls).await.unwrap();
     tokio::spawn(driver);
-    let left = "SELECT name FROM pg_settings WHERE source = 'session' AND name ~ 'timeout|commit|isolation' \
+    let left = "SELECT name FROM pg_settings WHERE source = 'session' AND name ~ 'timeout|commit|isolation|keepalive' \
         UNION SELECT name FROM pg_prepared_statements";
     let rows = client.query_typed(left, &[]).await.unwrap();
     assert_eq!(Vec::from_iter(rows.iter().map(|row| row.get::<_, &str>(0))), [""; 0]);

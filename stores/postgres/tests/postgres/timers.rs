@@ -215,7 +215,10 @@ async fn failure_of_stopped_hosts(sql: &str) -> Failure {
     let store = Postgres::existing(&server.url.replace(host, &format!("{host},{host}"))).unwrap();
     server.run(inspect::migration().split("--").next().unwrap());
     let policies = Policy::parse_stack(LIMIT).unwrap();
-    let _ = store.open("api", &policies).unwrap().decide("ada".as_key(), None, 1, true).await.unwrap();
+    // The second call follows the connection's probe, so the worker is idle afterwards.
+    for _ in 0..2 {
+        let _ = store.open("api", &policies).unwrap().decide("ada".as_key(), None, 1, true).await.unwrap();
+    }
     let backend = store.open_backend("api", &policies, BackendContext::new(&store, None, false)).unwrap();
     server.run(sql);
     server.run("-STOP");
