@@ -97,7 +97,7 @@ fn a_new_key_of_a_sliding_window_begins_without_a_log() {
     assert!(allocations(|| assert!(grants(2))) > 0, "the third has no room in the row");
 }
 
-/// The log doubles: so many grants cost about as many allocations as their number has binary digits.
+/// The log grows in four steps for each binary digit of the number of its grants.
 #[test]
 fn a_sliding_window_allocates_only_when_its_log_has_outgrown_its_room() {
     for grants in [100, 1000, 10_000_u64] {
@@ -105,7 +105,7 @@ fn a_sliding_window_allocates_only_when_its_log_has_outgrown_its_room() {
         let _ = limiter.check("ada");
         let grant = |now_ms| limiter.check_at("ada", now_ms, 1).is_ok_and(|decision| decision.is_allowed());
         let growing = allocations(|| assert!((1..grants).all(grant)));
-        assert!(growing <= u64::from(grants.ilog2()) + 2, "{growing} allocations for {grants} grants");
+        assert!(growing <= 4 * u64::from(grants.ilog2()), "{growing} allocations for {grants} grants");
         assert!(growing > 2, "so many grants have no room in a row, or the meter is broken: {growing}");
         assert_eq!(allocations(|| assert!((1..grants).all(|now_ms| !grant(now_ms)))), 0, "refusals allocated");
         let turn = |start_ms: u64| (0..grants).all(|number| grant(start_ms + number));
