@@ -58,6 +58,14 @@ pub(crate) enum Grants {
 /// The minimum heap capacity, so that a short log is not reallocated repeatedly.
 const MIN_CAPACITY: usize = 8;
 
+/// Grows a full log in four steps between powers of two, instead of doubling it. In a ring that is nearly full, the
+/// newest grant lies next to the oldest, so a check misses the cache once rather than twice.
+#[cold]
+fn grow(grants: &mut VecDeque<Grant>) {
+    let step = (grants.len() + 1).next_power_of_two() / 8;
+    grants.reserve_exact(step.max(MIN_CAPACITY / 2));
+}
+
 /// Runs an expression on the grants, which are a slice or a deque.
 macro_rules! with_grants {
     ($grants:expr, $name:ident => $run:expr) => {
@@ -74,7 +82,7 @@ macro_rules! with_grants {
 }
 
 impl Grants {
-    /// Returns the worst-case heap size for this many grants, given that the capacity doubles when full.
+    /// Returns a bound on the heap size for this many grants. The capacity never grows to more than twice as many.
     pub(crate) fn max_heap_bytes(grants: u64) -> u64 {
         if grants <= 2 { 0 } else { (2 * grants).max(MIN_CAPACITY as u64) * size_of::<Grant>() as u64 }
     }
@@ -101,7 +109,9 @@ impl GrantList for Grants {
             _ if count == 0 => (),
             Grants::Two([_, newest]) if count == 1 => *self = Grants::One([*newest]),
             Grants::Many(grants) if count < grants.len() => {
-                grants.drain(..count);
+                for _ in 0..count {
+                    grants.pop_front();
+                }
                 if grants.capacity() > MIN_CAPACITY.max(4 * grants.len()) {
                     grants.shrink_to(MIN_CAPACITY.max(2 * grants.len()));
                 }
@@ -122,7 +132,12 @@ impl GrantList for Grants {
                 }
                 *self = Grants::Many(many);
             }
-            Grants::Many(grants) => grants.push_back(grant),
+            Grants::Many(grants) => {
+                if grants.len() == grants.capacity() {
+                    grow(grants);
+                }
+                grants.push_back(grant);
+            }
         }
     }
 

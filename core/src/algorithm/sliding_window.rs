@@ -27,6 +27,8 @@ use core::marker::PhantomData;
 const SLICES: u8 = 64;
 /// How many grants charges can add beyond the limit: one for each slice that a window can touch.
 const EXTRA_GRANTS: u8 = SLICES + 1;
+/// How many of the oldest grants a search reads in order, before it halves the log.
+const SCANNED_GRANTS: usize = 8;
 
 /// Returns the index of the grant that merges into its successor before a charge appends one, or `None` if the log has room.
 ///
@@ -62,6 +64,19 @@ impl<G: GrantList> Log<G> {
     #[cfg_attr(feature = "std", inline(always))]
     fn permits_from(&self, index: usize) -> u32 {
         self.grants.get(index).map_or(0, |grant| self.total.wrapping_sub(grant.before))
+    }
+
+    /// Returns for how many of the oldest grants `holds` is true. The log must be partitioned by it.
+    ///
+    /// Usually those are few, so they are read in order. A binary search would touch several more cache lines.
+    #[cfg_attr(feature = "std", inline(always))]
+    fn count_oldest(&self, holds: impl Fn(&Grant) -> bool) -> usize {
+        for index in 0..SCANNED_GRANTS {
+            if !self.grants.get(index).is_some_and(|grant| holds(&grant)) {
+                return index;
+            }
+        }
+        self.grants.partition_point(holds)
     }
 
     /// Returns the time and permits of each grant to serialize in the key's record.
@@ -131,12 +146,7 @@ impl<G: GrantList> SlidingWindow<G> {
     /// Returns how many of the oldest grants have expired at `now`.
     #[cfg_attr(feature = "std", inline(always))]
     fn expired(&self, log: &Log<G>, now: u64) -> usize {
-        let is_expired = |grant: &Grant| grant.time + self.window_ms <= now;
-        match (log.grants.get(0), log.grants.get(1)) {
-            (Some(first), _) if !is_expired(&first) => 0,
-            (_, Some(second)) if !is_expired(&second) => 1,
-            _ => log.grants.partition_point(is_expired),
-        }
+        log.count_oldest(|grant| grant.time + self.window_ms <= now)
     }
 }
 
@@ -172,7 +182,7 @@ impl<G: GrantList> Algorithm for SlidingWindow<G> {
         // The call is allowed once enough of the oldest grants have expired for its cost to fit.
         let room = self.limit.saturating_sub(call.cost);
         let fits = |grant: &Grant| log.total.wrapping_sub(grant.before) <= room;
-        let first_that_may_stay = log.grants.partition_point(|grant| !fits(grant));
+        let first_that_may_stay = log.count_oldest(|grant| !fits(grant));
         let last_to_go = first_that_may_stay.checked_sub(1).and_then(|index| log.grants.get(index));
         let retry_at = last_to_go.map_or(call.now, |grant| grant.time + self.window_ms);
         Denial { policy: 0, limit: self.limit, retry_at }

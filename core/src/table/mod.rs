@@ -236,7 +236,8 @@ impl<A: Algorithm> Table<A> {
             drop(stripe);
             return allowed(left, call, now_ms);
         }
-        let decision = self.decide_row(row, time.precise_ms(), request, request.action());
+        let precise_ms = if self.needs_precise_time { now_ms } else { time.precise_ms() };
+        let decision = self.decide_row(row, precise_ms, request, request.action());
         stripe.count(&decision, request);
         decision
     }
