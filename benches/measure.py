@@ -87,13 +87,15 @@ PARTS = {
         [
             "python benches/python/check.py",
             "node benches/javascript/check.mjs",
+            "node benches/javascript/sliding.mjs",
             f"{RUST} speed",
+            f"{RUST} sliding",
             f"{RUST} memory",
             'LD_LIBRARY_PATH="$RATELIMIT_PREFIX/lib" "$BENCH/check-go"',
             "python benches/start.py",
         ],
         "build-wheel build-npm-link build-go",
-        "Python limits floodgate-rs Node.js rate-limiter-flexible fast-ratelimit Rust governor Go",
+        "Python limits floodgate-rs Node.js rate-limiter-flexible fast-ratelimit rolling-rate-limiter Rust governor Go",
     ),
     "requests": Part(
         ["python benches/python/web.py", "node benches/javascript/web.mjs", f"taskset -c 1 {RUST} http"],

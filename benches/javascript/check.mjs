@@ -34,6 +34,7 @@ export let answer;
 const ways = {
   native: (options) => limiterOf("ratelimit-rs", options),
   wasm: (options) => limiterOf("ratelimit-rs/wasm", options),
+  wasmStack: (options) => limiterOf("ratelimit-rs/wasm", options, `${LIMIT}/hour; ${LIMIT}/day`),
   /** What one writes by hand: a Map of counters in one window, and the same object for an answer. */
   async map() {
     const rows = new Map();
@@ -72,8 +73,8 @@ const ways = {
   },
 };
 
-async function limiterOf(module, options) {
-  const limiter = new (await import(module)).Limiter(`${LIMIT}/hour`, options);
+async function limiterOf(module, options, policies = `${LIMIT}/hour`) {
+  const limiter = new (await import(module)).Limiter(policies, options);
   return (keys) => {
     for (const key of keys) answer = limiter.check(key);
   };
@@ -127,6 +128,9 @@ function main() {
   }
   const row = ["Node.js, memory per key", "rate-limiter-flexible"];
   if (isWanted(...row)) report(...row, "B", Number(ask("--bytes", "native")), Number(ask("--bytes", "flexible")));
+  for (const [what, way] of [["WebAssembly, memory per key", "wasm"], ["WebAssembly, memory per key, two policies", "wasmStack"]]) {
+    if (isWanted(what, "")) report(what, "", "B", Number(ask("--bytes", way)), "");
+  }
 }
 
 const [, , what, which] = process.argv;

@@ -72,8 +72,8 @@ const benchmarks = {
     await row("5,000 keys, sequential", { ...common, inFlight: 1, calls: 150 });
     const clock = await postgresCpuClock(store);
     await row("5,000 keys, sequential, server CPU time", { ...common, inFlight: 1, calls: 150, clock });
-    const prepared = { store: withParameter(store, "ratelimit_prepare=on"), inFlight: 1, calls: 150, clock };
-    await row("5,000 keys, sequential, server CPU time, `ratelimit_prepare=on`", { ...common, ...prepared });
+    const unprepared = { store: withParameter(store, "ratelimit_prepare=off"), inFlight: 1, calls: 150, clock };
+    await row("5,000 keys, sequential, server CPU time, `ratelimit_prepare=off`", { ...common, ...unprepared });
     const synchronous = { store: withParameter(store, "synchronous_commit=on"), peer: postgresPeer(store, "on") };
     await row("5,000 keys, `synchronous_commit=on`", { ...common, ...synchronous });
   },

@@ -24,8 +24,12 @@ impl Keys {
 
     /// Creates the same keys in random order.
     pub(crate) fn shuffled(count: u32) -> Keys {
+        Keys::shuffled_by(count, SEED)
+    }
+
+    pub(crate) fn shuffled_by(count: u32, seed: u64) -> Keys {
         let mut numbers: Vec<u32> = (0..count).collect();
-        numbers.shuffle(&mut SmallRng::seed_from_u64(SEED));
+        numbers.shuffle(&mut SmallRng::seed_from_u64(seed));
         Keys(numbers.into_iter().map(key).collect::<String>().leak())
     }
 

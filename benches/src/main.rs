@@ -6,6 +6,7 @@ mod limits;
 mod memory;
 mod process;
 mod rounds;
+mod sliding;
 mod speed;
 mod stores;
 
@@ -15,13 +16,15 @@ fn main() -> Outcome {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["speed"] => speed::run(),
+        ["sliding"] => sliding::run(),
         ["memory"] => memory::run(),
         ["http"] => Ok(http::run()?),
         ["stores", redis, folder] => stores::run(redis, folder),
         // The processes that those start.
         ["fill", side] => memory::fill(side),
+        ["fill-logs", grants] => memory::fill_logs(grants.parse()?),
         ["serve", kind] => Ok(http::serve(kind)?),
         ["decide"] => stores::decide(),
-        _ => Err("usage: ratelimit-bench speed | memory | http | stores REDIS_URL FOLDER".into()),
+        _ => Err("usage: ratelimit-bench speed | sliding | memory | http | stores REDIS_URL FOLDER".into()),
     }
 }
