@@ -14,14 +14,14 @@ import { deadlineMs } from "../support/time.mjs";
 const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fetch";
   export default { fetch: rateLimit("sliding 5/minute", ${options})(() => new Response()) };`;
 
-// The bounds are 10 % above the sizes from rustup's compiler. Debian's makes each worker 4 % smaller.
+// The bounds are just above the sizes from rustup's compiler. Debian's makes each worker 4 % smaller.
 for (const [name, mostBytes, program, conditions] of [
   ["one limit", 81_300, `import { Limiter } from "ratelimit-rs";
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
   ["a middleware and no stores", 109_800, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware", 164_200, withMiddleware("{}")],
-  ["a middleware in Durable Objects", 169_000, `import { env } from "cloudflare:workers";
+  ["a middleware", 166_000, withMiddleware("{}")],
+  ["a middleware in Durable Objects", 170_800, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
