@@ -236,8 +236,7 @@ impl<A: Algorithm> Table<A> {
             drop(stripe);
             return allowed(left, call, now_ms);
         }
-        let precise_ms = if self.needs_precise_time { now_ms } else { time.precise_ms() };
-        let decision = self.decide_row(row, precise_ms, request, request.action());
+        let decision = self.decide_row(row, self.precise_ms(time, now_ms), request, request.action());
         stripe.count(&decision, request);
         decision
     }
@@ -259,6 +258,13 @@ impl<A: Algorithm> Table<A> {
         let now_ms = self.sweeper.maintain(time, next_end);
         self.continue_sweep();
         now_ms
+    }
+
+    /// Returns the precise time, which may be that of the first attempt. Inlining it would slow down allowed calls.
+    #[cold]
+    #[inline(never)]
+    fn precise_ms(&self, time: Time, first_ms: u64) -> u64 {
+        if self.needs_precise_time { first_ms } else { time.precise_ms() }
     }
 
     /// Decides a call for a row at the exact time.

@@ -133,7 +133,7 @@ impl Sweeper {
     }
 
     /// Records that a row may now expire earlier than the last sweep saw.
-    #[cold]
+    #[inline(always)]
     pub(super) fn invalidate_first_expiry(&self) {
         // A write on each call would make the threads contend for this cache line.
         if self.full_until.load(Ordering::Relaxed) != 0 {
