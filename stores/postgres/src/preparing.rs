@@ -14,11 +14,12 @@ pub(crate) fn is_enabled(connection: &Connection, context: &Context) -> bool {
     }
 }
 
-/// Finds out whether the connection is direct, unless that is known or does not matter. After an error, it is not.
+/// Finds out whether the connection is direct, unless that is known or preparing is off. After an error, it is not.
+/// Under `ratelimit_prepare=on`, the query serves only to shorten the keepalive of a direct connection.
 ///
 /// The query is not part of a batch, which would fail if the role may not call its functions.
 pub(crate) async fn probe(connection: &mut Connection, context: &Context) {
-    if context.url.prepares.is_none() && connection.is_direct.is_none() {
+    if context.url.prepares != Some(false) && connection.is_direct.is_none() {
         connection.is_direct = Some(is_direct(connection).await.unwrap_or(false));
     }
 }
