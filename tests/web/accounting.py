@@ -277,7 +277,7 @@ def headers_of(charges: Sequence[Charge]) -> dict[str, str]:
     shown = [(charge, charge.decision) for charge in charges if charge.decision and not charge.is_dry]
     policies, items, wait_s = [], [], None
     for charge, decision in shown:
-        window_s = 3600 * (charge.permits if charge.counters.is_bucket else 1)
+        window_s = charge.limiter.policies[0].period // 1000
         policies.append(f'"{charge.name}";q={charge.permits};w={window_s}')
         wait_ms = decision.get("reset_after_ms" if charge.is_allowed or charge.is_waived else "retry_after_ms")
         wait_s = None if wait_ms is None else math.ceil(wait_ms / 1000)

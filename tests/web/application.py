@@ -21,9 +21,10 @@ class Counters:
     """No store, `memory://`, or a failed store with this `on_store_error`."""
     locks_out: bool = False
 
-    def policy(self, permits: int | None = None) -> str:
-        permits = self.permits if permits is None else permits
-        return f"bucket {permits} + 1/hour" if self.is_bucket else f"sliding {permits}/hour"
+    def policy(self, view_permits: int | None = None) -> str:
+        """Returns the policy string of the limiter, or of a view. A view's bucket refills three times as fast."""
+        permits, per_hour = (self.permits, 1) if view_permits is None else (view_permits, 3)
+        return f"bucket {permits} + {per_hour}/hour" if self.is_bucket else f"sliding {permits}/hour"
 
     @property
     def has_failed(self) -> bool:

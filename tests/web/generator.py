@@ -43,7 +43,8 @@ def limit_on(dice: Random, counters: Sequence[Counters], index: int, traits: Seq
     dry_run = dice.random() < 0.2
     return Limit(
         index,
-        view=dice.choice([1, 4, 12]) if not counters[index].is_bucket and dice.random() < 0.3 else None,
+        # What a faster view leaves in a bucket depends on milliseconds too.
+        view=dice.choice([1, 4, 12]) if counters[index].refunds_exactly and dice.random() < 0.3 else None,
         dry_run=dry_run,
         cost=dice.choice([1, 1, 2, None, None]),
         can_skip=dice.random() < 0.2,

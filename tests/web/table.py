@@ -349,6 +349,15 @@ QUOTAS = [
         ],
     ),
     Row(
+        # At the limiter's rate, the bucket would still be empty when the lockout ends.
+        "quota-bucket-lockout",
+        [{"limit": "bucket 1 + 1/day", "lockout_ms": 3_600_000, "name": "api", "plan": "function"}],
+        [
+            *[Step(200, bucket(2, 2))] * 2,
+            *[Step(429, bucket(2, 2), fields=shown_bucket(2, 0, 3600) | WAIT)] * 2,
+        ],
+    ),
+    Row(
         "quota-lockout",
         [LOGIN | {"refund_if": "success"}],
         [
