@@ -5,8 +5,8 @@ from pathlib import Path
 
 from page import figures
 
-# The label of a bar, and its row in the page. They have the rows of the README's table, and for each subject the fastest
-# other library that was measured.
+# The label of a bar, and its row in the page. They have the rows of the README's table, and for each subject the
+# fastest other library that was measured.
 BARS = [
     ("Python: sliding window", "memory", "Python, sliding window", "limits, moving window"),
     ("Python: sliding window", "memory", "Python, sliding window", "floodgate-rs, fixed window"),

@@ -68,21 +68,19 @@ function newKeys() {
 function steadySide(run, windowMs = 100, passes = 25) {
   // Creating new strings would take longer than a pass may, so a `Map` finds their hashes cached.
   const orders = Array.from({ length: 8 }, newKeys);
-  let [count, pausedSinceMs] = [0, -Infinity];
+  let [count, nextPassMs] = [0, -Infinity];
   async function runPass() {
-    const nextPassMs = performance.now() + windowMs / GRANTS;
-    const seconds = await cpuSeconds(() => run(orders[count++ % orders.length]));
     while (performance.now() < nextPassMs);
-    return seconds / KEYS;
+    nextPassMs = performance.now() + windowMs / GRANTS;
+    return (await cpuSeconds(() => run(orders[count++ % orders.length]))) / KEYS;
   }
   return async () => {
-    if (performance.now() - pausedSinceMs > windowMs / 10) {
-      // The logs have drained during the other side's turn.
+    if (performance.now() - nextPassMs > windowMs / 10) {
+      // The logs are new, or have drained during the other side's turn.
       for (let pass = 0; pass < GRANTS; pass++) await runPass();
     }
     let seconds = 0;
     for (let pass = 0; pass < passes; pass++) seconds += (await runPass()) / passes;
-    pausedSinceMs = performance.now();
     return seconds;
   };
 }
@@ -104,8 +102,8 @@ const allowed = (beside, other) => [
 ];
 
 const PAIRS = [
-  // A slower limiter needs a longer window for as many grants.
-  allowed("rolling-rate-limiter", () => steadySide(rolling(5000), 5000, 1)),
+  // For as many grants, a slow limiter needs a window in which our turn fits between two of its passes.
+  allowed("rolling-rate-limiter", () => steadySide(rolling(15_000), 15_000, 1)),
   allowed("a plain `Map` of arrays", () => steadySide(plainArrays(200), 200, 12)),
   allowed("our fixed window", () => steadySide(ours(`${MANY}/hour`))),
   allowed("fast-ratelimit, fixed window", () => steadySide(fast())),

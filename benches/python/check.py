@@ -61,24 +61,22 @@ def steady_side(call: Callable[[str], object], window_s: float = 0.1, passes: in
     # Creating new strings would take longer than a pass may.
     keys = [key_of(number) for number in range(KEYS)]
     orders = cycle([sample(keys, KEYS) for _ in range(8)])
-    paused_since = -window_s
+    next_pass = 0.0
 
     def run_pass() -> float:
-        next_pass = time.monotonic() + window_s / GRANTS
-        seconds = seconds_per_call(call, next(orders))
+        nonlocal next_pass
         while time.monotonic() < next_pass:
             pass
-        return seconds
+        next_pass = time.monotonic() + window_s / GRANTS
+        return seconds_per_call(call, next(orders))
 
     def run() -> float:
-        nonlocal paused_since
-        if time.monotonic() - paused_since > window_s / 10:
-            # The logs have drained during the other side's turn.
+        if time.monotonic() - next_pass > window_s / 10:
+            # The logs are new, or have drained during the other side's turn.
             for _ in range(GRANTS):
                 run_pass()
         seconds = mean(run_pass() for _ in range(passes))
         join_expiry_threads()
-        paused_since = time.monotonic()
         return seconds
 
     return run
@@ -161,8 +159,8 @@ def compare_sliding_windows() -> None:
         what = "Python, sliding window, denied key"
         compare(what, beside, 6, lambda: (denied_side(ours(f"sliding {GRANTS}/hour")), create()))
 
-    # `limits` needs a longer window for as many grants.
-    allowed("limits, moving window", lambda: steady_side(moving_window(RateLimitItemPerSecond(5000, 5)), 5, passes=1))
+    # For as many grants, `limits` needs a window in which our turn fits between two of its passes.
+    allowed("limits, moving window", lambda: steady_side(moving_window(RateLimitItemPerSecond(5000, 15)), 15, passes=1))
     allowed("our fixed window", lambda: steady_side(ours()))
     allowed("floodgate-rs, fixed window", lambda: steady_side(of_floodgate()))
     denied("limits, moving window", lambda: denied_side(moving_window(RateLimitItemPerHour(GRANTS))))
