@@ -18,6 +18,8 @@ from ratelimit import Limiter
 from ratelimit.testing import ManualClock, use_clock
 
 GUIDES = Path(__file__).parents[3] / "docs/guides"
+# What earlier sections of the pages import.
+IMPORTS = "import httpx\nimport ratelimit\nfrom ratelimit.web import RateLimit\n"
 FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 
@@ -29,7 +31,7 @@ def code_of(page: str, heading: str) -> str:
 def recipe(page: str, heading: str) -> dict[str, Any]:
     """Runs a section on `memory://`, where a test can set the clock, and returns the names that it defines."""
     names: dict[str, Any] = {"__name__": "page", "REDIS": "memory://"}
-    exec("import ratelimit\n" + code_of(page, heading), names)
+    exec(IMPORTS + code_of(page, heading), names)
     return names
 
 
@@ -73,6 +75,9 @@ def test_the_bucket_of_a_tenant_follows_its_setting() -> None:
         assert (calls("ada"), calls("bob")) == (1, 10)
         save_setting("bob", 20, 60)
         assert calls("bob") == 20
+        names["bucket"](20, 60).block("bob", ms=1000)
+        save_setting("bob", 10, 60)
+        assert calls("bob") == 0
 
 
 def test_an_adaptive_client_finds_the_rate_of_an_api() -> None:
