@@ -47,8 +47,10 @@ pub enum Field {
     OnMissingKey,
 }
 
-/// Begins the second line of a value, if a view's bucket does not fit.
-const NEAREST: &str = "nearest that fits is ";
+/// The rules that a view's bucket can break. Their errors name the nearest buckets that fit, on a second line of the value.
+pub(crate) const SLOWER_RULE: &str = "a bucket that refills at least as fast as the limiter's";
+pub(crate) const INEXACT_RULE: &str = "a bucket that gains a whole number of permits in the limiter's period";
+pub(crate) const OVERSIZED_RULE: &str = "a bucket that is not too large or too fast for the limiter's period";
 /// A message shows at most this many bytes of a value.
 const MAX_SHOWN_BYTES: usize = 300;
 
@@ -236,7 +238,7 @@ impl Error {
     /// Creates the error for a view with a bucket that does not fit. `rule` is static and the variant cannot get another
     /// field, so the `nearest` valid buckets follow the value.
     pub(crate) fn bucket_does_not_fit(view: &str, rule: &'static str, nearest: &str) -> Error {
-        Error::Malformed { field: Field::Policies, value: [view, "\n", NEAREST, nearest].concat(), rule }
+        Error::Malformed { field: Field::Policies, value: [view, "\nnearest that fits is ", nearest].concat(), rule }
     }
 
     /// Returns the numeric error code, which is stable across languages and versions.
@@ -348,7 +350,7 @@ impl Error {
                 write_range(f, "* is *, must be an integer from * to *", *field, value)?;
             }
             Error::Malformed { field, value, rule } => {
-                let (value, nearest) = split_nearest(value);
+                let (value, nearest) = split_nearest(value, rule);
                 fill(f, "* is ", &[field.name()])?;
                 write_quoted(f, &shortened(value, MAX_SHOWN_BYTES))?;
                 fill(f, ", must be *", &[rule])?;
@@ -382,9 +384,9 @@ impl fmt::Display for Error {
 }
 
 /// Splits off the second line that [`Error::bucket_does_not_fit`] has added to a value.
-fn split_nearest(value: &str) -> (&str, Option<&str>) {
+fn split_nearest<'a>(value: &'a str, rule: &str) -> (&'a str, Option<&'a str>) {
     match value.split_once(['\n']) {
-        Some((view, nearest)) if nearest.starts_with(NEAREST) => (view, Some(nearest)),
+        Some((view, nearest)) if [SLOWER_RULE, INEXACT_RULE, OVERSIZED_RULE].contains(&rule) => (view, Some(nearest)),
         _ => (value, None),
     }
 }

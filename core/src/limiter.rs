@@ -8,8 +8,7 @@ mod warning;
 pub use apply::apply_in_memory;
 pub use warning::warn_when_full;
 
-use crate::algorithm::Back;
-use crate::algorithm::validate;
+use crate::algorithm::{Back, validate};
 use crate::clock::{Clock, Time};
 use crate::config::Config;
 use crate::decision::Decision;

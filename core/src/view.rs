@@ -4,7 +4,7 @@
 //! must also be no slower, because a key expires when the limiter's own rate has filled its bucket.
 
 use crate::algorithm::{Any, Counter, MAX_UNITS, TokenBucket, validate};
-use crate::error::{Error, Field};
+use crate::error::{Error, Field, INEXACT_RULE, OVERSIZED_RULE, SLOWER_RULE};
 use crate::policy::{Policy, PolicyData, stack_text};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -12,8 +12,6 @@ use core::time::Duration;
 const SHAPE_RULE: &str =
     "the limiter's own text with other numbers of permits: the same algorithms and windows, in the same order";
 const SLIDING_RULE: &str = "a sliding window where the limiter has one; write sliding before the number";
-const RATE_RULE: &str = "a bucket with at least the limiter's rate, in whole permits per the limiter's period";
-const SIZE_RULE: &str = "a bucket that is not too large or too fast for the limiter's period";
 
 /// For each policy, the permits that a bucket gains in the period of the limiter's own, or 0 for a window.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -115,11 +113,11 @@ fn validate_bucket(bucket: &Policy, own: PolicyData, view: &[Policy]) -> Result<
     };
     let rounded_down = u64::from(refill);
     let (rule, nearest) = if rounded_down < own_refill {
-        (RATE_RULE, with_refill(own_refill))
+        (SLOWER_RULE, with_refill(own_refill))
     } else if !is_exact && refill < u32::MAX {
-        (RATE_RULE, [&with_refill(rounded_down), " or ", &with_refill(rounded_down + 1)].concat())
+        (INEXACT_RULE, [&with_refill(rounded_down), " or ", &with_refill(rounded_down + 1)].concat())
     } else if !is_exact || given.limit > max_capacity {
-        (SIZE_RULE, with_refill(rounded_down))
+        (OVERSIZED_RULE, with_refill(rounded_down))
     } else {
         return Ok(refill);
     };

@@ -20,14 +20,17 @@ impl fmt::Display for Limit {
     }
 }
 
+/// An error does not repeat a longer input.
+const MAX_POINTED_BYTES: usize = 300;
+
 impl FromStr for Limit {
     type Err = String;
 
     /// Parses a policy string. An error with an offset shows the input with a caret under that position.
     fn from_str(text: &str) -> Result<Limit, String> {
         let policies = Policy::parse_stack(text).map_err(|error| match error.offset() {
-            Some(offset) => format!("{error}\n\n{}", pointed(text, offset)),
-            None => error.to_string(),
+            Some(offset) if text.len() <= MAX_POINTED_BYTES => format!("{error}\n\n{}", pointed(text, offset)),
+            _ => error.to_string(),
         })?;
         Ok(Limit { policies })
     }

@@ -148,7 +148,8 @@ impl Policy {
     /// sliding window can end in `by second`, `by minute`, `by hour` or `by day`.
     ///
     /// # Errors
-    /// If the string is invalid, or longer than 64 kB. The error has the offset of the first unexpected token or out-of-range number.
+    /// If the string is invalid, or longer than 64 kB. The error has the offset of the first unexpected token or
+    /// out-of-range number.
     ///
     /// ```
     /// # use ratelimit_core::Policy;

@@ -37,7 +37,7 @@ const UNITS: [Unit; 5] = [
 /// Parses a policy string. Its length is checked first, then the syntax, the policy count, and ranges from left to right.
 pub(super) fn parse(text: &str) -> Result<Vec<Policy>, Error> {
     if text.len() > MAX_TEXT_BYTES {
-        return Err(Error::PolicySyntax { offset: MAX_TEXT_BYTES, expected: "a text of at most 65536 bytes" });
+        return Err(Error::PolicySyntax { offset: MAX_TEXT_BYTES, expected: "a string of at most 65536 bytes" });
     }
     let mut tokens = Tokens::new(text);
     let mut parts = Vec::new();

@@ -72,11 +72,17 @@ fn the_error_for_a_large_limit_suggests_a_larger_unit() {
 
 #[test]
 fn a_view_that_does_not_fit_names_the_nearest_that_do() {
-    const RATE: &str = "a bucket with at least the limiter's rate, in whole permits per the limiter's period";
+    const SLOWER: &str = "a bucket that refills at least as fast as the limiter's";
+    const INEXACT: &str = "a bucket that gains a whole number of permits in the limiter's period";
     const SIZE: &str = "a bucket that is not too large or too fast for the limiter's period";
     for (own, view, rule, nearest) in [
-        ("bucket 10 + 1/second", "bucket 10 + 90/minute", RATE, &["bucket 10 + 1/second", "bucket 10 + 2/second"][..]),
-        ("bucket 10 + 3600/hour", "bucket 5 + 30/minute", RATE, &["bucket 5 + 3600/hour"]),
+        (
+            "bucket 10 + 1/second",
+            "bucket 10 + 90/minute",
+            INEXACT,
+            &["bucket 10 + 1/second", "bucket 10 + 2/second"][..],
+        ),
+        ("bucket 10 + 3600/hour", "bucket 5 + 30/minute", SLOWER, &["bucket 5 + 3600/hour"]),
         ("bucket 1 + 1/day", "bucket 52124996 + 1/second", SIZE, &["bucket 52124995 + 86400/day"]),
         ("bucket 1 + 1/day", "bucket 1 + 49711/second", SIZE, &["bucket 1 + 4294967295/day"]),
     ] {
@@ -96,7 +102,7 @@ fn a_policy_string_has_at_most_64_kb() {
     let padded = |bytes: usize| format!("5/s{}", " ".repeat(bytes - 3));
     assert!(Policy::parse_stack(&padded(65_536)).is_ok());
     let error = Policy::parse_stack(&padded(65_537)).unwrap_err();
-    assert_eq!(error.to_string(), "policies: expected a text of at most 65536 bytes (at offset 65536)");
+    assert_eq!(error.to_string(), "policies: expected a string of at most 65536 bytes (at offset 65536)");
 }
 
 #[test]
@@ -106,6 +112,7 @@ fn a_message_shortens_a_long_value() {
         Policy::parse_stack(&format!("{digits}/s")).unwrap_err(),
         Policy::parse_stack(&format!("5/{digits}s")).unwrap_err(),
         Error::malformed(Field::Names, "é".repeat(60_000), "short"),
+        Error::malformed(Field::Names, format!("a\nnearest that fits is {digits}"), "short"),
         Error::not_an_integer(Field::Cost, &digits),
     ] {
         let message = error.to_string();

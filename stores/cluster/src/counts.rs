@@ -102,7 +102,9 @@ impl Backend for ClusterBackend {
 
     /// The protocol carries no rates, and a leader adds up the members' shares of a bucket at the limiter's own.
     fn validate_view(&self, policies: &[Policy]) -> Result<(), Error> {
-        let changes_bucket = |(policy, own): (&Policy, &Policy)| own.data().refill.is_some() && policy != own;
+        let changes_bucket = |(policy, own): (&Policy, &Policy)| {
+            matches!((policy, own), (Policy::TokenBucket { .. }, Policy::TokenBucket { .. })) && policy != own
+        };
         if policies.iter().zip(&*self.original).any(changes_bucket) {
             return Err(Error::malformed(Field::Policies, driver::stack_text(policies), OWN_BUCKET_RULE));
         }

@@ -65,7 +65,7 @@ impl OpenError {
     #[doc(hidden)]
     pub fn check_url_length(url: &str) -> Result<(), OpenError> {
         if url.len() > MAX_URL_BYTES {
-            let message = format!("store has {} bytes, must be a URL of at most {MAX_URL_BYTES}", url.len());
+            let message = format!("store has {} bytes, must be a URL of at most {MAX_URL_BYTES} bytes", url.len());
             return Err(OpenError::Address(message));
         }
         Ok(())
@@ -78,7 +78,7 @@ impl fmt::Display for OpenError {
             OpenError::Config(error) => error.fmt(f),
             OpenError::EmptyName => f.write_str("name is empty; each shared limit needs a name of its own"),
             OpenError::UnknownOnStoreError { value } => {
-                write!(f, "on_store_error is {value:?}, must be allow, deny or local")
+                write!(f, "on_store_error is {:?}, must be allow, deny or local", shortened(value, MAX_MESSAGE_BYTES))
             }
             OpenError::Unsupported(text) | OpenError::Address(text) | OpenError::Option(text) => {
                 f.write_str(&shortened(text, MAX_MESSAGE_BYTES))

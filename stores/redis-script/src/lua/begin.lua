@@ -23,11 +23,11 @@
 -- allowed.
 
 local call = redis.call
-local operation, times, has_time, asked, number, limit, window, refill = unpack_numbers('>c1I1I1I4I1I4I5I5', argument)
+local operation, times, call_flags, asked, number, limit, window, refill = unpack_numbers('>c1I1I1I4I1I4I5I5', argument)
 local last_policy, first_turn, gives_back, given_ms, overwrite = (#argument - 36) / 15, 0, nil, nil, nil
-local changes_bucket
-if has_time > 1 then
-  changes_bucket, has_time, last_policy = true, has_time - 2, (last_policy - 1) / 2
+local has_time, changes_bucket = call_flags, false
+if call_flags >= 2 then
+  has_time, changes_bucket, last_policy = call_flags - 2, true, (last_policy - 1) / 2
 end
 if operation ~= 't' then
   gives_back = operation == 'r' or operation == 'l' or operation == 'D' or operation == 'B'

@@ -97,7 +97,7 @@ fn a_cluster_rejects_a_changed_bucket() {
     let store = Store::start(Kind::Cluster);
     let handle = open(&store.options(), "5/minute; bucket 10 + 1/hour");
     assert!(handle.with_limits("9/minute; bucket 10 + 1/hour").is_ok());
-    for limits in ["fixed 5/minute; bucket 10 + 1/minute", "fixed 5/minute; bucket 20 + 1/hour"] {
+    for limits in ["fixed 5/minute; bucket 10 + 1/7m", "fixed 5/minute; bucket 20 + 1/hour"] {
         let Err(CallError::Argument(error)) = handle.with_limits(limits) else { panic!("{limits} is accepted") };
         let rule = "written with the limiter's own bucket, because in a cluster only windows can change; \
             use a limiter for each bucket, or another store";

@@ -117,7 +117,7 @@ fn a_url_has_at_most_64_kb() {
         .map(|result| result.unwrap_err().to_string())
     };
     for error in errors(65_537) {
-        assert_eq!(error, "store has 65537 bytes, must be a URL of at most 65536");
+        assert_eq!(error, "store has 65537 bytes, must be a URL of at most 65536 bytes");
     }
     for error in errors(65_536) {
         assert!(error.len() < 1_100 && !error.contains("at most 65536"), "{} bytes", error.len());

@@ -129,8 +129,8 @@ impl Observation<'_> {
                 }
             } else if self.reply.is_none() && ticket.has_fallback {
                 let will_resend = entry.unconfirmed_until_ms.is_some() || unconfirmed.push(entry.id, key);
-                if will_resend {
-                    entry.unconfirmed_until_ms = entry.unconfirmed_until_ms.max(Some(until_ms));
+                if will_resend && entry.unconfirmed_until_ms < Some(until_ms) {
+                    entry.unconfirmed_until_ms = Some(until_ms);
                     entry.unconfirmed_limits = ticket.limits;
                 }
                 return BlockChange::Missed { for_ms: until_ms.saturating_sub(now_ms).max(1), will_resend };
