@@ -363,22 +363,27 @@ impl<S, const N: usize> Stripe<S, N> {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "std"))]
 mod tests {
     use super::{Request, Table, Take};
     use crate::algorithm::{Stack, validate};
     use crate::clock::Time;
     use crate::key::AsKey;
     use crate::policy::Policy;
-    use crate::queue::Queue;
-    use crate::view::validate_view;
+    use crate::sync::Sleepers;
+    use alloc::sync::Arc;
+
+    struct NoSleepers;
+
+    impl Sleepers for NoSleepers {
+        fn wake_until(&self, _: u64) {}
+    }
 
     #[test]
     fn a_view_with_the_precise_clock_keeps_the_end_of_a_window_for_its_limiter() {
-        let policies = |text| Policy::parse_stack(text).expect("it is valid");
-        let (own, fast) = (policies("5/300ms; bucket 10 + 1/s"), policies("5/300ms; bucket 10 + 100/s"));
-        let table = Table::new(Stack::new(validate(&own).expect("it is valid")), 10, None, Queue::new(1));
-        let view = table.view(Stack::new(validate_view(&fast, &own).expect("it fits")), true);
+        let stack = |text| Stack::new(validate(&Policy::parse_stack(text).expect("it parses")).expect("it is valid"));
+        let table = Table::new(stack("5/300ms; bucket 10 + 1/s"), 10, None, Arc::new(NoSleepers));
+        let view = table.view(stack("5/300ms; bucket 10 + 100/s"), true);
         assert!(view.needs_precise_time && !table.needs_precise_time);
 
         let _ = view.decide("ada".as_key(), Time::At(1), Request { cost: 1, take: Take::Counted });

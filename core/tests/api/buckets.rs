@@ -86,7 +86,8 @@ fn a_view_that_does_not_fit_names_the_nearest_that_do() {
         ("bucket 1 + 1/day", "bucket 52124996 + 1/second", SIZE, &["bucket 52124995 + 86400/day"]),
         ("bucket 1 + 1/day", "bucket 1 + 49711/second", SIZE, &["bucket 1 + 4294967295/day"]),
     ] {
-        let limiter: Limiter = own.parse().unwrap();
+        let config = Config::with_clock(Policy::parse_stack(own).unwrap(), ManualClock::default());
+        let limiter = Limiter::from_config(config).unwrap();
         let error = limiter.with_limits(view).unwrap_err();
         let advice = nearest.join(" or ");
         assert_eq!(

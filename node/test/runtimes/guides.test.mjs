@@ -7,7 +7,7 @@ import { after, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { transformSync } from "esbuild";
-import { ManualClock } from "ratelimit-rs";
+import { Limiter, ManualClock } from "ratelimit-rs";
 import { setClock } from "ratelimit-rs/testing";
 import { blocksOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
@@ -70,7 +70,8 @@ test("the bucket of a tenant follows its setting", async (context) => {
     "Give each tenant its own bucket",
     names,
   );
-  const calls = (tenant) => allowed(200, () => bucket(settings.get(tenant) ?? FREE).allow(tenant));
+  const calls = (tenant) => 
+    allowed(200, async () => (await bucket(settings.get(tenant) ?? FREE).check(tenant)).allowed);
   freezeTime(context, "2027-01-01T00:00Z");
   assert.deepEqual([await calls("ada"), await calls("bob")], [10, 10]);
   await saveSetting("bob", { burst: 100, perMinute: 600 });
