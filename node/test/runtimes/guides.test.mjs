@@ -70,7 +70,7 @@ test("the bucket of a tenant follows its setting", async (context) => {
     "Give each tenant its own bucket",
     names,
   );
-  const calls = (tenant) => 
+  const calls = (tenant) =>
     allowed(200, async () => (await bucket(settings.get(tenant) ?? FREE).check(tenant)).allowed);
   freezeTime(context, "2027-01-01T00:00Z");
   assert.deepEqual([await calls("ada"), await calls("bob")], [10, 10]);
