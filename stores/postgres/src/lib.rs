@@ -65,7 +65,6 @@ impl Postgres {
     /// # Errors
     /// If the URL is invalid. The message says how to correct it, and never includes the password.
     pub fn new(url: &str) -> Result<Postgres, OpenError> {
-        OpenError::check_url_length(url)?;
         Ok(Postgres { link: Arc::new(Link::new(url, true)?) })
     }
 

@@ -26,6 +26,7 @@ pub(crate) struct Link {
 
 impl Link {
     pub(crate) fn new(url: &str, maintains_tables: bool) -> Result<Link, OpenError> {
+        OpenError::check_url_length(url)?;
         let (url, history) = (Arc::new(Url::parse(url)?), History::of(url));
         Ok(Link {
             url,
