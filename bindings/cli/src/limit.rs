@@ -20,7 +20,7 @@ impl fmt::Display for Limit {
     }
 }
 
-/// An error does not repeat a longer input.
+/// The longest input that an error repeats with a caret.
 const MAX_POINTED_BYTES: usize = 300;
 
 impl FromStr for Limit {

@@ -26,6 +26,10 @@ impl Limiter {
     /// permits per the limiter's period. Used permits stay used, and refill at the rate of the view that you call. Use
     /// one rate per key at a time: a call through a faster view refills the key for all views.
     ///
+    /// A long period limits the size of a view. If the period is a day, the capacity is at most 52,124,995, and the rate
+    /// at most 49,710 a second. A very large limiter has the period of [its reduced fraction](Policy::token_bucket):
+    /// `bucket 2000000/30d` becomes one permit in 1,296 ms, and then accepts only multiples of its rate.
+    ///
     /// ```
     /// # use ratelimit_core::Limiter;
     /// let api: Limiter = "sliding 50/day".parse()?;

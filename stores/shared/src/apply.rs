@@ -32,7 +32,8 @@ pub trait Apply: fmt::Debug + Send + Sync {
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health>;
 
     /// Returns the same counters under the validated policies of a view, if the store supports that view. Its token
-    /// buckets can have another capacity and rate, as [`Records::with_policies`](ratelimit_core::Records::with_policies) applies them.
+    /// buckets can have another capacity and rate: apply them as
+    /// [`Records::with_policies`](ratelimit_core::Records::with_policies) does.
     fn with_policies(&self, _policies: &[Policy]) -> Option<Arc<dyn Apply>> {
         None
     }

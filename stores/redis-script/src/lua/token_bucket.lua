@@ -2,7 +2,8 @@
 -- units, and one millisecond brings `refill` units, so nothing is rounded. A charge can bring the level down to 2^52 below
 -- full. `(x % refill - x) / refill` is the time that it takes to refill -x units, rounded up without a function call.
 --
--- The stored level and the expiry are those of the limiter's own bucket. A view shares only the debt: the level less full.
+-- The stored level and the expiry are those of the limiter's own bucket. A view shares only `debt`, which is
+-- `level - full` and never positive.
 local full, units = limit * window, cost > 2 ^ 52 / window and 2 ^ 52 or cost * window
 local level, expiry_refill = full, refill
 stored_full, old_ends = full, clock
