@@ -129,7 +129,7 @@ def test_legacy_headers_or_none(page: Page) -> None:
 
 def test_denied_guesses_count_for_their_address(page: Page) -> None:
     wrong, right = [("x-token", b"guess")], [("x-token", b"sesame")]
-    assert_is_shown("Count denied requests", last_of(6, page["app"], "/articles", lines=wrong))
+    assert_is_shown("Keep a permit when a later limit denies", last_of(6, page["app"], "/articles", lines=wrong))
     last_of(13, page["app"], "/articles", lines=wrong)
     assert [call(page["app"], "/articles", lines=right).status for _ in range(2)] == [200, 429]
 
