@@ -1,4 +1,4 @@
-/* Reads calls, makes them, and writes each decision as a line of docs/reference/cli.md.
+/* Reads calls, makes them, and writes each decision as a line of docs/internals/decision-log.md.
  *
  *     digest LIMIT MAX_IDENTITIES < calls > lines
  *

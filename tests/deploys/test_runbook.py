@@ -61,6 +61,22 @@ class Runbook(Processes):
             done = self.cli(url, f"ratelimit key block acme --name quota --limit '{limit}'")
             self.assertEqual((done.returncode, "has several" in done.stderr), (0, True))
 
+    def test_a_block_matches_only_the_exact_key(self):
+        page = (HERE / "../../docs/reference/cli.md").read_text().partition("**A key is matched exactly.**")[2]
+        ipv6_key, ipv4_network = re.findall(r"`([0-9a-f.:]+/\d+)`", page)
+        url = f"file://{self.directory}/limits"
+        worker = self.service(url)
+        worker("quota.check('acme')")
+        clients = f"[quota.allow(key) for key in ['203.0.113.7', {ipv6_key!r}]]"
+        for key, allowed in [
+            (ipv4_network, [True, True]),
+            ("2001:db8:1:2::7", [True, True]),
+            (ipv6_key, [True, False]),
+            ("203.0.113.7", [False, False]),
+        ]:
+            self.assertEqual(self.cli(url, f"ratelimit key block {key} --name quota").returncode, 0)
+            self.assertEqual(worker(clients), allowed, key)
+
     def test_a_full_file_takes_new_keys_after_a_restart_with_a_higher_cap(self):
         url = f"file://{self.directory}/limits"
         full = self.service(url, ", max_identities=2")

@@ -1,7 +1,7 @@
 """Replays the sample log with the model: the digests beside it are the work of two authors.
 
 The log is read here by other code than the command's, and decided by the model, so an equal digest says that
-reading, keys, costs, decisions and the canonical lines (docs/reference/cli.md) all agree.
+reading, keys, costs, decisions and the canonical lines (docs/internals/decision-log.md) all agree.
 """
 
 import calendar

@@ -1,4 +1,4 @@
-//! Writes decisions as lines of JSON, and computes their digest. docs/reference/cli.md describes the lines.
+//! Writes decisions as lines of JSON, and computes their digest. docs/internals/decision-log.md describes the lines.
 
 use crate::failure::Failure;
 use crate::key;
