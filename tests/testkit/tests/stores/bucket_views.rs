@@ -2,9 +2,9 @@
 
 use crate::load::all;
 use crate::store::{Kind, MINUTE, Store, open, open_ready};
-use crate::{assert_waits, for_stores, soon};
+use crate::{for_stores, soon, until_asleep};
 use ratelimit_any::{CallError, DecidedBy, Handle, OnStoreError, Options};
-use ratelimit_core::ManualClock;
+use ratelimit_core::{AsKey, ManualClock};
 
 const SLOW: &str = "bucket 10 + 1/hour";
 const FAST: &str = "bucket 10 + 1/minute";
@@ -57,20 +57,20 @@ fn simultaneous_calls_keep_their_rates_with_joined_keys() {
 }
 
 fn a_waiter_keeps_the_rate_of_its_view(kind: Kind) {
-    let store = Store::start(kind);
+    let store = Store::start_away(kind, 50);
     let (slow, fast, clock) = slow_and_fast(store.options());
     assert!(slow.check_cost("ada", 10).wait().unwrap().is_allowed());
     assert!(slow.consume("ada", 1, Some(2 * MINUTE)).wait().unwrap().timed_out);
-    let mut first = fast.consume("ada", 1, Some(2 * MINUTE));
-    let mut second = slow.consume("ada", 1, None);
-    assert_waits(&mut first);
-    assert_waits(&mut second);
+    let mut first = fast.wait("ada".as_key(), 1, Some(2 * MINUTE));
+    let mut second = slow.wait("ada".as_key(), 1, None);
+    until_asleep(&mut first);
+    until_asleep(&mut second);
 
     clock.set(MINUTE_MS).unwrap();
-    assert_eq!(soon(first).map(|made| (made.is_allowed(), made.at_ms)), Ok((true, MINUTE_MS)));
-    assert_waits(&mut second);
+    assert_eq!(soon(first.into()).map(|made| (made.is_allowed(), made.at_ms)), Ok((true, MINUTE_MS)));
+    until_asleep(&mut second);
     clock.set(MINUTE_MS + HOUR_MS).unwrap();
-    assert_eq!(soon(second).map(|made| (made.is_allowed(), made.reset_after_ms)), Ok((true, HOUR_MS)));
+    assert_eq!(soon(second.into()).map(|made| (made.is_allowed(), made.reset_after_ms)), Ok((true, HOUR_MS)));
 }
 for_stores!(a_waiter_keeps_the_rate_of_its_view: memory, folder, redis, postgres, pgbouncer, swap, lossy_swap);
 

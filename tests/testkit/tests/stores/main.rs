@@ -29,6 +29,8 @@ mod usage;
 mod waiting;
 mod warnings;
 
+use ratelimit_core::driver::{Call, Step};
+
 /// Runs a function of a [`store::Kind`] as one test for each store that is named, or for all. `by url` leaves out the
 /// swap stores, whose handles share only their counters.
 ///
@@ -75,6 +77,15 @@ fn assert_waits<T: std::fmt::Debug>(call: &mut (impl Future<Output = T> + Unpin)
         assert!(polled.is_pending(), "{polled:?}");
         std::thread::sleep(std::time::Duration::from_millis(4));
     }
+}
+
+/// Polls a waiting call until only its manual clock can wake it.
+///
+/// A denial's wait counts from the arrival of the reply. If a test moved the clock while a reply was on its way, the
+/// call would be due that much later.
+#[track_caller]
+fn until_asleep<T: 'static>(call: &mut Call<T>) {
+    until(|| matches!(call.poll(std::task::Waker::noop()), Step::Sleep(None)));
 }
 
 /// Waits for a call, and fails if nothing has ended it within a minute.

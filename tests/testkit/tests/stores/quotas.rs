@@ -2,9 +2,9 @@
 
 use crate::load::all;
 use crate::store::{Kind, MINUTE, Store, named, open, open_ready};
-use crate::{assert_waits, for_stores, soon, until};
+use crate::{assert_waits, for_stores, soon, until, until_asleep};
 use ratelimit_any::{CallError, DecidedBy, Increment, OnStoreError};
-use ratelimit_core::ManualClock;
+use ratelimit_core::{AsKey, ManualClock};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -71,15 +71,13 @@ fn a_waiter_meets_a_block(kind: Kind) {
     let (store, clock) = (Store::start(kind), ManualClock::default());
     let handle = open_ready(&store.options().clock(clock.clone()), "sliding 1/hour");
     assert!(handle.check("ada").wait().is_allowed());
-    let mut waiter = handle.consume("ada", 1, None);
-    assert_waits(&mut waiter);
+    let mut waiter = handle.wait("ada".as_key(), 1, None);
+    until_asleep(&mut waiter);
     let _ = handle.block("ada", 3 * HOUR_MS).wait().unwrap();
     clock.set(HOUR_MS).unwrap();
-    assert_waits(&mut waiter);
-    let _ = handle.peek("ada").wait().unwrap();
-    assert_waits(&mut waiter);
+    until_asleep(&mut waiter);
     clock.set(3 * HOUR_MS).unwrap();
-    assert_eq!(soon(waiter).map(|made| (made.is_allowed(), made.at_ms)), Ok((true, 3 * HOUR_MS)));
+    assert_eq!(soon(waiter.into()).map(|made| (made.is_allowed(), made.at_ms)), Ok((true, 3 * HOUR_MS)));
 }
 for_stores!(a_waiter_meets_a_block);
 
