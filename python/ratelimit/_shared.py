@@ -137,6 +137,9 @@ class SharedLimiter(Handle):
     def check_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions:
         """Checks several keys in order.
 
+        With Redis, PostgreSQL or a cluster the checks are pipelined, unless the limit has a lockout. `deadline_ms`
+        applies to each key, so a long list can take longer than that.
+
         Args:
             keys: Any iterable of keys. A key that appears twice is checked twice.
             cost: The number of permits for each key, 1 to 2**32 - 1. Defaults to 1.

@@ -14,7 +14,7 @@ class Usage(NamedTuple):
     limit: int
     """The limit of that policy, or the capacity of a token bucket."""
     used: int
-    """The permits that count against the key. Charges and views can put it above `limit`."""
+    """The permits that count against the key, rounded up for a bucket. Charges and views can put it above `limit`."""
     remaining: int
     """`limit - used`, or 0 if that is negative."""
     reset_after_ms: int

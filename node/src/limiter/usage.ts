@@ -6,7 +6,7 @@ export interface Usage {
   readonly policy: number;
   /** The limit of that policy, or the capacity of a token bucket. */
   readonly limit: number;
-  /** The permits that count against the key. Charges and views can put it above `limit`. */
+  /** The permits that count against the key, rounded up for a bucket. Charges and views can put it above `limit`. */
   readonly used: number;
   /** `limit - used`, or 0 if that is negative. */
   readonly remaining: number;
