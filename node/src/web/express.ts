@@ -96,6 +96,10 @@ const express: Platform<Request, Response> = {
  * app.post("/login", rateLimit("5/minute", { refundIf: (status) => status < 400 }), login);
  * ```
  *
+ * If other middleware ends the response before the check with a status below 400, such as a webhook's 202, an allowed
+ * request still reaches your handler, but holds no place in a concurrency limit. If the response ends with an error
+ * status, such as a timeout's 503, or ends during the check, the handler does not run.
+ *
  * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options
  *   object that includes `limit`.
  * @throws If the limit or an option is invalid.

@@ -126,6 +126,7 @@ function plugin(app: FastifyInstance, options: PluginOptions, done: Done): void 
  * - Without `limit`, only the routes with their own limit are limited, and `enabled: false` disables those limits. If
  *   no route has one, the plugin warns at startup, provided that you `await` its registration before the routes.
  * - If you do not `await` the registration, an invalid route option is only a warning, on the route's first request.
+ * - Once a response has ended, as after a timeout or a webhook's 202, Fastify runs neither the limit nor the handler.
  *
  * @param app - The Fastify instance or scope to limit, which `app.register` supplies.
  * @param options - The limit and its options.

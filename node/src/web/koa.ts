@@ -49,6 +49,13 @@ const koa: Platform<Context, undefined> = {
  * app.use(rateLimit("100/minute"));
  * ```
  *
+ * If other middleware ends the response before the check with a status below 400, such as a webhook's 202, an allowed
+ * request still reaches your handler. It holds its place in a concurrency limit until the handler returns. If the
+ * response ends with an error status, such as a timeout's 503, or ends during the check, the handler does not run.
+ *
+ * To acknowledge a webhook, therefore end the response yourself: `ctx.status = 202; ctx.res.end(); await next()`. With
+ * `void next()`, Koa would end it during an asynchronous check.
+ *
  * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options
  *   object that includes `limit`.
  * @throws If the limit or an option is invalid.

@@ -50,6 +50,10 @@ export interface AsyncOptions<R, C> extends Pick<ModuleMetadata, "imports">, Pic
  * app.useGlobalGuards(rateLimit("100/minute"));
  * ```
  *
+ * On Express, if other middleware ends the response before the check, as with a webhook's 202 or a timeout's 503, an
+ * allowed request still reaches your handler, but holds no place in a concurrency limit. If the response ends during
+ * the check, the handler does not run. The same applies to `RateLimitModule` and `@RateLimit`.
+ *
  * @typeParam R - The framework's request, or its context in Koa and Hono.
  * @typeParam C - The second argument of callbacks, such as Express's response.
  * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options

@@ -77,6 +77,15 @@ export interface RequestLimiter {
  * - In Hono and `fetch` handlers, a body that nobody reads frees its place after 5 seconds, and a WebSocket frees it
  *   after its handshake. Bodies are sent as streams there, so the server adds no `Content-Length`.
  *
+ * After a client disconnects, its place is freed as soon as the handler ends the response or its stream stops, but:
+ *
+ * - An async handler in Fastify or Koa keeps the place until it returns.
+ * - If a handler never ends a response that it has started, like Vercel's AI SDK and better-sse, the place is freed
+ *   after 2 seconds without a write, and at most 5 minutes after the disconnect. If it has sent nothing, the place is
+ *   freed after 5 minutes.
+ * - In Hono and `fetch` handlers, the place is freed once the handler has returned and its body is cancelled, which may
+ *   take up to 2 seconds.
+ *
  * @typeParam R - The framework's request, or its context in Koa and Hono.
  * @typeParam C - The second argument of callbacks, such as Express's response.
  */
@@ -189,7 +198,8 @@ export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
    * for at most `deadlineMs`. They also wait for a `refund`, `settle` or `reset` that the handler did not await.
    *
    * That delay needs Node's own server, and in HTTP/2 it covers only the body. On other servers, await `refund` in the
-   * handler instead. Hono and `fetch` handlers always refund before they respond.
+   * handler instead. Hono and `fetch` handlers always refund before they respond. If a handler in Hono produces no
+   * response, nothing is refunded.
    */
   readonly refundIf?: RefundIf<R, C> | undefined;
   /**
@@ -197,7 +207,8 @@ export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
    *
    * Set it to `false` if a wrong credential can reach a later limit, as with optional authentication. Otherwise guesses
    * are free once that limit is used up. With `false`, denied retries count for this limit's key, such as a whole IP
-   * address, and `refundIf` is not called for them. A concurrency limit releases its place either way.
+   * address, and `refundIf` is not called for them. A concurrency limit releases its place either way, and a request
+   * that this limit itself denies takes no permit.
    */
   readonly rollBack?: boolean | undefined;
   /**
@@ -207,7 +218,8 @@ export interface LimitOptions<R, C> extends TermsOptions, StoreOptions {
   readonly dryRun?: boolean | undefined;
   /**
    * What to do with a request that has no key: `"allow"` it unlimited, or `"deny"` it with status 403. By default it is
-   * allowed, with a warning the first time.
+   * allowed, with a warning the first time. If the Fastify plugin has `max` or `timeWindow`, the default is instead
+   * that such requests share one counter.
    */
   readonly onMissingKey?: "allow" | "deny" | undefined;
   /**

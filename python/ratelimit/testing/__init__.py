@@ -40,9 +40,12 @@ _clocks: dict[object, ManualClock | Callable[[], int]] = {}
 def limits_off(*, everything: bool = False) -> Iterator[None]:
     """Disables all `ratelimit.web` limits in all threads. Use it in `with`, or to decorate a sync function.
 
+    To disable only one `Limits` group, use `mock.patch.object(limits, "enabled", False)`.
+
     Args:
-        everything: Also disables all other limiters, and so guards, decorators and paced clients. They allow every call
-            without counting it or reaching their store.
+        everything: Also disables all other limiters, and so guards, decorators and paced clients. They validate their
+            arguments, and allow every call without counting it. Only `clear` still reaches their store. A call that is
+            already waiting for permits keeps waiting.
     """
     from ..web.limit import disabled_blocks
 
@@ -61,9 +64,15 @@ def use_clock(clock: ManualClock | Callable[[], int] | None = None) -> Iterator[
 
     It applies to all threads. Entering and leaving the block resets the counters of those limiters.
 
+    A limiter's time never goes backwards, so use one block for each test. If one block spans several tests, call
+    `clear_limits(everything=True)` after each has restored the real time.
+
+    It does not affect `@limits(calls, period)`, the decorator for code that was written for the older `ratelimit`
+    package. Pass that decorator its own `clock`.
+
     Args:
         clock: A `ManualClock`, or a function that returns milliseconds as an int. Defaults to the wall clock, which
-            freezegun and time-machine control.
+            freezegun and time-machine control. If the function raises, a limiter keeps the last time that it read.
 
     Raises:
         TypeError: The clock or its result has the wrong type.
@@ -96,11 +105,17 @@ def _wall_clock_ms() -> int:
 def clear_limits(*, everything: bool = False) -> None:
     """Resets the counters of every `ratelimit.web` limit in this process, including those kept in a store.
 
-    It also resets their names on `memory://` after they were collected. It spares a store that a group has left, and
-    that of a disabled group unless the group has checked a limit there.
+    On `memory://`, it also resets the counters that an earlier test's application has left, even if that application no
+    longer exists.
+
+    It resets the limiters of each `Limits` group, on `memory://` always. Test settings often disable a group but still
+    name the production store, so any other store of a disabled group is reset only if the group has checked a limit
+    there. If a group has since been configured with another store, the earlier store is not reset.
 
     It cannot empty a swap store, a function store or Redis behind an async client, and warns of that. Empty those
-    first. It clears what this process remembers of them, such as cached denials and the local fallback.
+    first. It clears what this process remembers of them, also for limiters outside middleware: cached denials, the
+    local fallback, blocks that wait to be resent, the circuit breaker and leases. A lease that is still held is no
+    longer renewed.
 
     It remembers up to 1,024 garbage-collected limiters whose counters are still in a store, separately for each plan
     function, each `Limits` group and `memory://`. If a plan function builds a new limiter for each customer and exceeds
@@ -136,9 +151,14 @@ def route_limits(app: object = None) -> "dict[str, list[RateLimit]]":
     """Returns the limits that each route enforces, so that a test can find routes without one.
 
     It resolves defaults, exemptions and `methods` as a request does, and leaves out dry runs and disabled limits.
-    `limits_off` does not change the result. It calls none of your functions, such as `skip` or a plan function. It
-    does not see a limit on a function that a view calls, one below a decorator without `functools.wraps`, or throttles
-    that REST framework's `get_throttles` selects.
+    `limits_off` does not change the result. It calls none of your functions, such as `skip` or a plan function.
+
+    It misses these limits, although they apply, so test them with requests:
+
+    - checks inside a view, and limits on a function that it calls;
+    - a limit on a method to which the view delegates, such as `list` of a `ListAPIView`;
+    - a limit below a decorator without `functools.wraps`;
+    - throttles that REST framework's `get_throttles` selects.
 
     Args:
         app: A Flask, FastAPI or Starlette application. Leave it out for the current Django project.

@@ -33,7 +33,14 @@ def no_rate_limits(pytestconfig: "pytest.Config") -> Iterator[None]:
 
 @pytest.fixture
 def fresh_rate_limits(pytestconfig: "pytest.Config") -> Iterator[None]:
-    """Resets the counters of all `ratelimit.web` limits before and after the test.
+    """Resets the counters of all `ratelimit.web` limits before and after the test, as `clear_limits` does.
+
+    It cannot empty a swap store in Django's database, such as that of the Django example. With pytest-django it is
+    usually enough anyway: pytest-django blocks the store's database alias, so checks use the local fallback.
+
+    If any test lists that alias in `databases`, the store connects, and stays connected in later tests. Then delete the
+    rows and commit after every test. A rollback does not undo the store's writes, and Django does not flush a table
+    without a model.
 
     Args:
         pytestconfig: Supplied by pytest. Its option `ratelimit_everything` extends the fixture to all limiters.

@@ -66,19 +66,21 @@ class RateLimit(Attachable):
 
             Starlette and Litestar build a separate middleware for each route that lists one. If each route passes a
             policy string and options, instead of one `RateLimit` object, routes share counters only where `name` and
-            the policies are equal. Without a name, each route has its own counters.
+            the policies are equal, also without a store. Without a name, each route has its own counters.
         names (Sequence[str]): One name per policy for the response headers, instead of `name`.
         refund_if (Callable | range | list): Which responses are refunded: a function of the status, or statuses such as
             `range(200, 400)`.
 
             The refund starts before the response is sent, under WSGI in the request's thread. If the function raises,
-            nothing is refunded and a warning is logged.
+            nothing is refunded and a warning is logged. In Flask it sees the status that the `after_request` hooks
+            leave; before Flask 2.3, that needs the package `blinker`.
         roll_back (bool): Whether this limit's permit is returned when a later limit denies the request. Defaults to
             True.
 
             Set it to False on a limit before authentication if a wrong credential can reach a later limit, whose denial
             would otherwise make the guess free. Denied retries then count for everyone with the same key, such as a
             whole address, and `refund_if` does not see them. A concurrency limit always releases its place.
+            A request that this limit itself denies takes no permit either way.
         skip (Callable | list): A function of the request that returns True to bypass the limit, or a list of them, of
             which one is enough.
         methods (list): The HTTP methods that are limited, such as `["POST"]`. GET includes HEAD. Defaults to all.
