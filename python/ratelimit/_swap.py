@@ -84,7 +84,11 @@ def swap_store(load: Load, swap: Swap, *, max_concurrency: int = _DEFAULT_MAX_SW
     `expires_at_ms`, and keep the clocks of all processes and the database synchronized.
 
     Sync functions run on the store's own threads, so they need connections that those threads may use. Async functions
-    run on the caller's event loop, and need the limiter's async methods. Neither sees the caller's context variables.
+    run on the caller's event loop, and need the limiter's async methods: the blocking ones raise `TypeError`. Neither
+    kind sees the caller's context variables.
+
+    In Django, begin both functions with `close_old_connections()`, which replaces a connection that the server has
+    closed. Give them a database alias with `CONN_MAX_AGE`, or each statement opens a connection.
 
     `deadline_ms` holds even while a sync function hangs, and an async one is cancelled 10 seconds after the deadline.
     Under gevent the threads are greenlets. With sync functions, a normal exit waits up to one second for releases and
@@ -99,7 +103,8 @@ def swap_store(load: Load, swap: Swap, *, max_concurrency: int = _DEFAULT_MAX_SW
             None means absent. It returns True if it has written, and False if it has written nothing. `expires_at_ms`
             is a Unix time. It must be async if `load` is.
         max_concurrency: The maximum number of function calls in flight, 1 to 65,535. Keep it below the size of your
-            connection pool. With 1, `ready()` cannot test that `swap` is atomic. Defaults to 8.
+            connection pool. Use 1 if the functions share one connection that is not thread-safe; `ready()` then cannot
+            test that `swap` is atomic. Defaults to 8.
 
     Returns:
         A value for the `store` option of `shared`, `Concurrency` or `RateLimit`.

@@ -1,6 +1,8 @@
 """Transports that pace the requests of httpx and httpx2 clients, and of the SDKs built on them.
 
 Install the client library with `pip install "ratelimit-rs[httpx]"`, unless your SDK already brings one of the two.
+
+If both are installed, the transports derive only from httpx2's classes. Test them with `isinstance`, not `issubclass`.
 """
 
 from collections.abc import Callable
@@ -51,6 +53,9 @@ class PacedTransport(_SyncBase):
     reports an exhausted quota, the key is blocked for that long, in every process that shares the limiter's store. A
     request whose wait would exceed `timeout` raises `RateLimited` and is not sent.
 
+    Each redirect takes permits too. A response that causes a pause is returned only after the store has confirmed the
+    block, or its deadline has passed, so that your retry finds the pause in place.
+
     Args:
         limiter: The limiter to take permits from, in this process or shared. Closing the transport leaves it open.
         timeout: The longest wait for permits in seconds, or None to wait indefinitely. Required.
@@ -62,7 +67,8 @@ class PacedTransport(_SyncBase):
             hour.
         transport: The transport that sends the requests, and is closed with this one. Set `verify`, `proxy`, `http2`
             and `limits` there, not on the client. The default has the proxies of the environment, TCP keepalive, and
-            no connection limit.
+            no connection limit. Give yours none either: httpx's own stops at 100 connections, and further requests then
+            queue after they have their permits.
 
     Examples:
         >>> import httpx
@@ -123,6 +129,9 @@ class AsyncPacedTransport(_AsyncBase):
     request whose wait would exceed `timeout` raises `RateLimited` and is not sent. It supports asyncio and trio, and a
     task that is cancelled while it waits takes no permits.
 
+    Each redirect takes permits too. A response that causes a pause is returned only after the store has confirmed the
+    block, or its deadline has passed, so that your retry finds the pause in place.
+
     Args:
         limiter: The limiter to take permits from, in this process or shared. Closing the transport leaves it open.
         timeout: The longest wait for permits in seconds, or None to wait indefinitely. Required.
@@ -134,7 +143,8 @@ class AsyncPacedTransport(_AsyncBase):
             hour.
         transport: The transport that sends the requests, and is closed with this one. Set `verify`, `proxy`, `http2`
             and `limits` there, not on the client. The default has the proxies of the environment, TCP keepalive, and
-            no connection limit.
+            no connection limit. Give yours none either: httpx's own stops at 100 connections, and further requests then
+            queue after they have their permits.
 
     Examples:
         >>> import httpx

@@ -29,6 +29,9 @@ class PacedAdapter(BaseAdapter):
     reports an exhausted quota, the key is blocked for that long, in every process that shares the limiter's store. A
     request whose wait would exceed `timeout` raises `RateLimited` and is not sent.
 
+    Each redirect takes permits too. A response that causes a pause is returned only after the store has confirmed the
+    block, or its deadline has passed, so that your retry finds the pause in place.
+
     Args:
         limiter: The limiter to take permits from, in this process or shared. Closing the adapter leaves it open.
         timeout: The longest wait for permits in seconds, or None to wait indefinitely. Required.

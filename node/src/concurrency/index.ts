@@ -47,8 +47,14 @@ export type { AcquireOptions, Concurrency, ConcurrencyOptions, Lease, Reservatio
  * Redis, PostgreSQL and swap stores know each lease by an ID, so a release that fails is resent until the store
  * confirms it. The file store, clusters and Durable Objects do not. There a renewal takes a second place before it
  * releases the first, so for that moment another job can be denied although the key is below its limit. A lost release
- * or reply leaves its place taken for up to `leaseMs`. With a store URL on Unix, a normal exit of the process waits up
- * to `deadlineMs` for its releases.
+ * or reply leaves its place taken for up to `leaseMs`.
+ *
+ * A place is released in the background, which does not keep the process alive. With a store URL on Unix, the exit
+ * waits up to `deadlineMs` for the releases, even in `process.exit()`. With `redisThrough` it cannot, so await your
+ * jobs before you close the client.
+ *
+ * In an edge worker, `run` and middleware keep their request alive through `waitUntil` until the place is released,
+ * even if the release has to be resent. If the platform ends the request first, the place is free within `leaseMs`.
  *
  * If an attempt to take a place fails, the store may have granted it nevertheless. With `redisThrough` or a swap store,
  * that place can stay taken until this process next tries to take one, or for `leaseMs`.

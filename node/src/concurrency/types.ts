@@ -58,6 +58,9 @@ export interface ReservationOptions {
  * Middleware accepts it in place of a limiter. Each request takes one place and always releases it, so the options
  * `cost`, `refundIf` and `lockoutMs` are errors. So is middleware that cannot see the response end, such as Next's:
  * limit the route's handler instead.
+ *
+ * If a later limit denies the request, the place is released at once. A handler cannot release it early with `settle`,
+ * `refund` or `reset`. The middleware's type `Limit` gives the exact moment of the release.
  */
 export interface Concurrency {
   /** The name that separates this limit from others in the store. */
@@ -108,7 +111,8 @@ export interface Concurrency {
    */
   reserve(key: KeyLike, options: ReservationOptions): Promise<Decision>;
   /**
-   * Frees the place that any process has taken with `reserve` under this key and ID. An unknown ID is no error.
+   * Frees the place that any process has taken with `reserve` under this key and ID. An unknown or expired ID is no
+   * error.
    *
    * @param key - Who or what is limited, such as a user ID.
    * @param options - The reservation's `id`.
@@ -135,7 +139,10 @@ export interface Concurrency {
    * @throws Rejects with the code `not_ready` after the timeout. The message gives the cause.
    */
   ready(timeoutMs: number): Promise<void>;
-  /** Frees all places, for tests. The leases of other processes return at their renewal. */
+  /**
+   * Frees all places, for tests, including those that this process's jobs still hold. The leases of other processes
+   * return at their renewal.
+   */
   clear(): Promise<void>;
   /** Returns the number of decisions of each kind that this limit and its views have made in this process. */
   stats(): Stats;

@@ -40,8 +40,11 @@ export interface PacedFetchOptions {
   /** The longest pause that a response can cause, in milliseconds, from 0 (never pause) to 366 days. Defaults to an hour. */
   readonly maxPauseMs?: number | undefined;
   /**
-   * The function that sends the requests. Defaults to the global `fetch` at the time of each call. Set it if the global
-   * will be a wrapper around the paced client.
+   * The function that sends the requests. Defaults to the global `fetch` at the time of each call, so a test can
+   * replace that with a mock.
+   *
+   * If you will replace the global with a wrapper that calls the paced client, pass the original `fetch` here.
+   * Otherwise the two call each other: the wrapper runs twice, or deadlocks if it has a queue.
    */
   readonly fetch?: Fetch | undefined;
 }
@@ -49,11 +52,19 @@ export interface PacedFetchOptions {
 /**
  * Returns a `fetch` that waits for permits before each request, and pauses when the server asks.
  *
- * A request is sent once, and its response is returned even if it is a 429. If the response has `Retry-After` or
- * reports an exhausted quota, the key is blocked for that long, in every process that shares the limiter's store.
+ * A request is sent once, and its response is returned with the body unread, even if it is a 429. If the response has
+ * `Retry-After` or reports an exhausted quota, the key is blocked for that long, in every process that shares the
+ * limiter's store. You get that response only after the store has confirmed the block, or its deadline has passed, so
+ * that your retry finds the pause in place.
  *
  * A request whose wait would exceed `timeoutMs` rejects with `RateLimited`. One whose `signal` is aborted while it waits
  * rejects with the signal's reason. Neither is sent or takes permits.
+ *
+ * A redirect that `fetch` follows takes no further permits. If it leads to another host, that host's 429 says nothing
+ * about the one that you called. With the default key it pauses the other host, and with your own `key` nothing.
+ *
+ * In a browser, the client sees only those headers of a cross-origin response that the server lists in
+ * `Access-Control-Expose-Headers`.
  *
  * @param limiter - The limiter to take permits from, in this process or shared.
  * @param options - The timeout, which is required, and how requests are counted and sent.

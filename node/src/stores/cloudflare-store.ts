@@ -1,7 +1,14 @@
 // The client side of the Durable Objects store. The server side is `web/cloudflare.ts`.
 import { type ClientStore, type RecordRequest, recordStore } from "./stores.js";
 
-/** A Durable Object namespace bound to the `RateLimitStore` class of `ratelimit-rs/cloudflare`, such as `env.LIMITS`. */
+/**
+ * A Durable Object namespace bound to the `RateLimitStore` class of `ratelimit-rs/cloudflare`, such as `env.LIMITS`.
+ *
+ * Each object's alarm sweeps its expired keys. With the sweeps included, a request reads under 10 rows on average.
+ *
+ * Cloudflare bills an expired key as stored data until it is swept, usually for up to one more window. If an object has
+ * little traffic and some keys with long blocks, its expired keys can stay until the last block ends.
+ */
 export interface DurableNamespace {
   /**
    * Returns the ID of the Durable Object with a given name.

@@ -28,7 +28,10 @@ export interface SwapStoreOptions {
   readonly swap: (key: string, old: string | null, next: string, expiresAtMs: number) => boolean | PromiseLike<boolean>;
   /**
    * The maximum number of keys that are loaded or swapped at once, from 1 to 65,535. Keep it below the size of your
-   * connection pool. Use 1 for a synchronous driver; `ready` then cannot test that `swap` is atomic. Defaults to 8.
+   * connection pool. Defaults to 8.
+   *
+   * Use 1 for a synchronous driver. No deadline can interrupt it, so the waits of several keys for a lock would add up.
+   * Its swaps never overlap, so `ready` cannot test that they are atomic.
    */
   readonly maxConcurrency?: number | undefined;
 }
@@ -45,13 +48,18 @@ const MAX_CONCURRENCY = 65_535;
  * The limit holds only if you keep these promises:
  *
  * - Both functions use a connection outside your requests' transactions, because one call serves many requests. Except
- *   in edge workers, they run outside the caller's async context, so an ORM does not join its transaction.
+ *   in edge workers, they run outside the caller's async context, so an ORM does not find the caller's transaction
+ *   through `AsyncLocalStorage` or cls-hooked.
  * - Both have timeouts, and your client never resends a write, which could count or refund twice.
  * - You delete keys after their `expiresAtMs`, and not before.
  * - The clocks of all processes and of the database are synchronized.
  *
  * If a function throws, the local fallback decides even under `onStoreError: "allow"`. A check is denied if other
  * processes keep changing its key until its deadline.
+ *
+ * In an edge worker, concurrent checks of one key share one `load` and `swap`, which run inside one of their requests.
+ * `waitUntil` keeps that request alive. On a platform without `waitUntil` the request can end early. The other checks
+ * then time out, and later calls for the key are delayed by half of `deadlineMs`.
  *
  * ```js
  * const rows = new Map(); // in your service: a database

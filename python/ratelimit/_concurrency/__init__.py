@@ -48,9 +48,13 @@ class Concurrency:
     store, that place can stay taken until this process next tries to take one, or for `lease_ms`.
 
     In middleware, each request takes one place and always releases it. The options `cost`, `refund_if` and `lockout_ms`
-    are therefore errors, or warnings if a plan function returns the limit. In a `Limits` group it does not inherit
-    `override_defaults`, because it is no substitute for a rate limit. It does inherit `per_route`, which gives a key
-    separate places on each route, and warns until you set that option on the limit itself.
+    are therefore errors, or warnings if a plan function returns the limit. If a later limit denies the request, the
+    place is released at once. A handler cannot release it early with `settle`, `refund` or `reset`. The docstrings of
+    `RateLimit.asgi`, `wsgi` and `django` give the exact moment of the release.
+
+    In a `Limits` group the limit does not inherit `override_defaults`, because it is no substitute for a rate limit. It
+    does inherit `per_route`, which gives a key separate places on each route, and warns until you set that option on
+    the limit itself.
 
     Args:
         limit: The number of places per key, 0 to 1,000. Changing it keeps the leases.
@@ -180,6 +184,16 @@ class Concurrency:
             (True, False)
             >>> jobs.release("team", id="run-1")
             True
+
+            To test an expiry without waiting for it, use a `ManualClock`:
+
+            >>> clock = ManualClock()
+            >>> builds = Concurrency(1, lease_ms=600_000, clock=clock)
+            >>> builds.reserve("team", id="build-1").allowed, builds.in_flight("team")
+            (True, 1)
+            >>> clock.advance(600_000)
+            >>> builds.in_flight("team")
+            0
         """
         return finish(self._places.reserve(key, id), self._wide)
 
@@ -197,7 +211,7 @@ class Concurrency:
     def release(self, key: Key, *, id: str) -> bool:
         """Frees the place that any process has taken with `reserve`. Returns whether the store has confirmed that.
 
-        An unknown ID is no error. After a result of False, call it again or let the place expire.
+        An unknown or expired ID is no error. After a result of False, call it again or let the place expire.
 
         Args:
             key: The key that was given to `reserve`.
@@ -262,7 +276,9 @@ class Concurrency:
         await self._wide.aready(timeout)
 
     def clear(self) -> None:
-        """Frees all places, for tests. The leases of other processes return at their renewal.
+        """Frees all places, for tests, including those that this process's jobs still hold.
+
+        The leases of other processes return at their renewal.
 
         Raises:
             ValueError: The store is a swap store, which cannot list its keys.
