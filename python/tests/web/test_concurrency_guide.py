@@ -11,7 +11,7 @@ import pytest
 from conftest import PATIENCE_S, Redis
 from fastapi import Depends, Request
 
-from ratelimit import RateLimited
+from ratelimit import Concurrency, RateLimited
 
 PAGE = Path(__file__).parents[3] / "docs/guides/concurrency.md"
 FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -66,5 +66,14 @@ def test_what_is_limited_while_redis_is_down(page: dict[str, Any], own_redis: Re
     own_redis.kill()
     with pytest.raises(RateLimited), page["migrations"].hold("ada"):
         pytest.fail("a migration has started")
-    with page["old"].hold("ada"), pytest.raises(RateLimited), page["old"].hold("ada"):
-        pytest.fail("the local fallback has allowed a second backup")
+    imports = page["imports"].with_limit(1)
+    with imports.hold("ada"), pytest.raises(RateLimited), imports.hold("ada"):
+        pytest.fail("the local fallback has allowed a second import")
+
+
+def test_changing_the_lease_doubles_the_capacity(own_redis: Redis) -> None:
+    options: dict[str, Any] = {"name": "backups", "store": own_redis.url, "deadline_ms": int(PATIENCE_S * 1000)}
+    old, new = Concurrency(1, **options), Concurrency(1, lease_ms=60_000, **options)
+    with old.hold("ada"), new.hold("ada") as second_backup:
+        assert second_backup.allowed
+        assert not second_backup.degraded
