@@ -13,8 +13,13 @@ fn has_tls(package: &str, options: &str) -> bool {
 
 #[test]
 fn the_readme_installs_no_rustls() {
-    let (_, rest) = include_str!("../../../../README.md").split_once("`cargo add --git URL ratelimit-any").unwrap();
-    assert!(!has_tls("ratelimit-any", rest.split_once('`').unwrap().0));
+    let readme = include_str!("../../../../README.md");
+    let commands: Vec<_> = readme.lines().filter_map(|line| line.strip_prefix("cargo add --git URL ")).collect();
+    assert_eq!(commands.len(), 2);
+    for command in commands {
+        let (package, options) = command.split_once(' ').unwrap();
+        assert!(!has_tls(package, options), "{command}");
+    }
 }
 
 #[test]
