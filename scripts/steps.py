@@ -346,6 +346,7 @@ CHECK = {
         node node/playground/build.mjs "$parts/playground"
         cd site; export NO_COLOR=1
         "$tools/python" python_api.py
+        "$tools/python" -m unittest test_layout
         node_modules/.bin/typedoc --out "$parts/typescript"
         # With ruff on the PATH, mkdocstrings wraps long signatures.
         PATH="$tools:$PATH" mkdocs build --site-dir "$CARGO_TARGET_DIR/site" """,

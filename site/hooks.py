@@ -19,6 +19,7 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files, InclusionLevel
 from mkdocs.structure.pages import Page
 
+from layout import with_stacked_tables, with_tabs
 from python_api import MODULES
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -36,6 +37,8 @@ API_REFERENCES = {
     "TypeScript API": "api/typescript/ratelimit-rs.md",
     "Rust API": "api/rust.md",
 }
+FOR_CONTRIBUTORS = ("docs/internals/", "docs/decisions/", "ARCHITECTURE.md", "CONTRIBUTING.md")
+PLAYGROUND_LINKS = '<p><a href="../docs/index.html">Manual</a> · <a href="../docs/concepts.html">Algorithms</a></p>'
 # What static/site.css makes room for.
 MAX_EXAMPLE_COLUMNS = 88
 FENCE = re.compile(r"^( *)```(\S*)\n(.*?)^\1```$", re.MULTILINE | re.DOTALL)
@@ -142,7 +145,11 @@ def api_files(config: MkDocsConfig) -> Iterator[File]:
     content = f"# Rust API\n\n{intro}\n\n| crate | description |\n|---|---|\n{rows}"
     yield File.generated(config, "api/rust.md", content=content)
     for file in PLAYGROUND.glob("*"):
-        yield File.generated(config, f"playground/{file.name}", abs_src_path=str(file))
+        if file.name == "index.html":
+            content = re.sub(r'<p id="manual">.*</p>', PLAYGROUND_LINKS, file.read_text())
+            yield File.generated(config, "playground/index.html", content=content)
+        else:
+            yield File.generated(config, f"playground/{file.name}", abs_src_path=str(file))
 
 
 def expand(nav: list[Any], unlisted: list[str]) -> Iterator[Any]:
@@ -163,14 +170,29 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
     config.nav = list(expand(config.nav or [], pages))
 
 
-def on_page_markdown(markdown: str, page: Page, **_: Any) -> str:
-    """Links to the API references, ranks the manual first in the search, and leaves mere link targets out of it."""
-    boost = 4 if re.match(r"docs/(?!internals|decisions)", page.file.src_uri) else 1
+def rank_in_search(page: Page) -> None:
+    """Puts the manual first, then the API references, then the contributors' pages. Leaves out mere link targets."""
+    path = page.file.src_uri
+    if path.startswith(FOR_CONTRIBUTORS):
+        boost = 0.0001
+        page.meta["tags"] = ["For contributors"]
+    elif path.startswith("docs/"):
+        boost = 4
+    else:
+        boost = 1
     page.meta["search"] = {"boost": boost, "exclude": page.file.inclusion.is_not_in_nav()}
+
+
+def on_page_markdown(markdown: str, page: Page, **_: Any) -> str:
+    rank_in_search(page)
     for title, path in API_REFERENCES.items():
         markdown = markdown.replace(f"*{title}*", f"[{title}]({'../' * page.file.src_uri.count('/')}{path})")
     # GitHub and rustdoc accept this attribute of a fence, but MkDocs does not.
-    return markdown.replace("```rust,no_run", "```rust")
+    return with_tabs(markdown.replace("```rust,no_run", "```rust"))
+
+
+def on_page_content(content: str, **_: Any) -> str:
+    return with_stacked_tables(content)
 
 
 def on_post_build(config: MkDocsConfig) -> None:

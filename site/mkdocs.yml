@@ -18,12 +18,13 @@ theme:
   palette:
     - { media: "(prefers-color-scheme: light)", scheme: default, primary: custom, accent: custom }
     - { media: "(prefers-color-scheme: dark)", scheme: slate, primary: custom, accent: custom }
-  features: [content.code.copy, navigation.footer, search.highlight, toc.follow]
+  features: [content.code.copy, content.tabs.link, navigation.footer, search.highlight, toc.follow]
 
 markdown_extensions:
   - attr_list
   - pymdownx.highlight: { pygments_lang_class: true }
   - pymdownx.superfences
+  - pymdownx.tabbed: { alternate_style: true }
   # The same anchors as on GitHub.
   - toc: { permalink: true, toc_depth: 4, slugify: !!python/object/apply:pymdownx.slugs.slugify { kwds: { case: lower } } }
 
@@ -31,7 +32,7 @@ plugins:
   - search:
       separator: '[\s\-,:;!=\[\]()"`/]+|\.(?!\d)|&[lg]t;'
       # With the default of 1000, one word in a title outranks a text that has all the words.
-      fields: { title: { boost: 4 } }
+      fields: { title: { boost: 4 }, tags: { boost: 1 } }
   - mkdocstrings:
       handlers:
         python:
@@ -53,12 +54,15 @@ plugins:
             line_length: 88
 
 nav:
-  - Home: README.md
-  - Quick start for Python: docs/quickstart/python.md
-  - Quick start for JavaScript: docs/quickstart/javascript.md
-  - Quick start for Rust: docs/quickstart/rust.md
-  - Concepts: docs/concepts.md
-  - All pages: docs/README.md
+  - Introduction: README.md
+  - Get started:
+      - docs/quickstart/python.md
+      - docs/quickstart/javascript.md
+      - docs/quickstart/rust.md
+      - docs/concepts.md
+      - Playground: playground/index.html
+      - docs/comparison.md
+      - All pages: docs/README.md
   - Guides:
       - docs/guides/recipes.md
       - docs/guides/proxies.md
@@ -66,11 +70,11 @@ nav:
       - docs/guides/plans.md
       - docs/guides/pacing.md
       - docs/guides/concurrency.md
-      - docs/guides/migrating.md
-      - docs/guides/migrating-python.md
-      - docs/guides/migrating-javascript.md
-      - docs/guides/migrating-rust.md
-      - docs/guides/*
+      - docs/guides/own-database.md
+      - docs/guides/edge.md
+      - docs/guides/tests.md
+      - docs/guides/production.md
+      - docs/guides/troubleshooting.md
       - examples/README.md
   - Languages:
       - docs/languages/python.md
@@ -80,6 +84,11 @@ nav:
       - docs/languages/javascript-frameworks.md
       - docs/languages/rust.md
       - docs/languages/*
+  - Migrate:
+      - docs/guides/migrating.md
+      - docs/guides/migrating-python.md
+      - docs/guides/migrating-javascript.md
+      - docs/guides/migrating-rust.md
   - Reference:
       - docs/reference/limits.md
       - docs/reference/operations.md
@@ -89,17 +98,21 @@ nav:
       - docs/reference/postgres.md
       - docs/reference/file-store.md
       - docs/reference/cluster.md
+      - docs/reference/errors.md
+      - docs/reference/cli.md
       - docs/reference/*
-  - Python API: [api/python/*]
-  - TypeScript API: [api/typescript/*]
-  - Rust API: api/rust.md
-  - Playground: playground/index.html
-  - Comparison: docs/comparison.md
-  - Performance: docs/performance.md
-  - Upgrading: docs/upgrading.md
-  - Changelog: CHANGELOG.md
-  - Security: SECURITY.md
-  - Internals:
+      - docs/performance.md
+  - API:
+      - Python: [api/python/*]
+      - TypeScript: [api/typescript/*]
+      - Rust: api/rust.md
+  - Versions:
+      - CHANGELOG.md
+      - docs/upgrading.md
+      - docs/upgrading-0.1.0.md
+      - SECURITY.md
+  - For contributors:
+      - docs/internals/README.md
       - ARCHITECTURE.md
       - CONTRIBUTING.md
       - docs/internals/releasing.md

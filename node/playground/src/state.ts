@@ -15,7 +15,7 @@ export interface State extends Settings {
 }
 
 export const START: State = {
-  limits: ["10 per 10 seconds", "bucket 10 + 1 per second"], rate: 2, burst: 1, clients: 1, seconds: 60,
+  limits: ["sliding 10 per 10 seconds", "bucket 10 + 1 per second"], rate: 2, burst: 1, clients: 1, seconds: 60,
 };
 
 /** Reads a state. A value that is missing, or that no slider has, is the one at the start. */

@@ -77,6 +77,7 @@ else {
     for (const [width, height] of [[375, 667], [1280, 800]]) {
       const tab = await open(context, "", { viewport: { width, height } });
       await says(tab, EXAMPLE);
+      assert.match(await tab.getByLabel("Limit 1").inputValue(), /^sliding /);
       assert.equal(await tab.locator("#at").textContent(), "1:00", "nothing moves, as is wished here");
       assert.ok((await tab.locator(".bars").first().boundingBox()).y < height - 100, "a chart is in sight");
       assert.equal(await tab.evaluate(() => document.documentElement.scrollWidth), width);
