@@ -9,6 +9,10 @@ use crate::shared::SharedLimited;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Response, StatusCode};
+#[cfg(feature = "shared")]
+use ratelimit_any::{Handle, OpenError};
+#[cfg(feature = "shared")]
+use ratelimit_core::http::TermsOptions;
 use ratelimit_core::http::{OnMissingKey, Statuses};
 use ratelimit_core::{Decision, Error, Field};
 use std::fmt;
@@ -30,6 +34,30 @@ use tower_layer::Layer;
 /// takes header options, and [`try_choose_shared`](Self::try_choose_shared) selects a limit per request.
 #[derive(Clone)]
 pub struct RateLimitLayer(pub(crate) Arc<Settings>);
+
+// Rustdoc lists methods in source order, so the recommended constructor comes first.
+#[cfg(feature = "shared")]
+impl RateLimitLayer {
+    /// Creates a layer for a limit in any store, opened with [`Options`](crate::Options). Clients see the handle's
+    /// [name](Handle::name). Keep a clone of the handle to read its stats or to reset a key.
+    ///
+    /// # Errors
+    /// If the name is not valid in a header.
+    pub fn from_handle(handle: Handle, key: KeyFrom) -> Result<RateLimitLayer, Error> {
+        Ok(RateLimitLayer::shared(SharedLimited::from_handle(handle, &TermsOptions::default())?, key))
+    }
+
+    /// Creates a layer backed by the store at a URL, such as `memory://`, `file:///run/app/limits` or
+    /// `redis://cache:6379`. Layers with the same policy string, name and URL share counters. Clients see the name.
+    ///
+    /// It fails open when the store is down. For the local fallback, use [`from_handle`](Self::from_handle).
+    ///
+    /// # Errors
+    /// If the policy string, the name or the URL is invalid, or the store's Cargo feature is disabled.
+    pub fn open(limit: &str, name: &str, address: &str, key: KeyFrom) -> Result<RateLimitLayer, OpenError> {
+        Ok(RateLimitLayer::from_handle(Handle::open(limit, name, address)?, key)?)
+    }
+}
 
 impl RateLimitLayer {
     /// Creates a layer backed by an in-memory limiter.

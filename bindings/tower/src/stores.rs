@@ -1,9 +1,8 @@
 //! Adapters for the built-in stores.
 
-use crate::key::{BoxFuture, KeyFrom, RequestKey};
-use crate::layer::RateLimitLayer;
+use crate::key::{BoxFuture, RequestKey};
 use crate::shared::{SharedLimited, SharedLimiter, no_views};
-use ratelimit_any::{CallError, Handle, OpenError, Pending};
+use ratelimit_any::{CallError, Handle, Pending};
 use ratelimit_core::driver::{Capabilities, Member};
 use ratelimit_core::http::TermsOptions;
 use ratelimit_core::{AsKey, Decision, Error, Policy};
@@ -12,28 +11,6 @@ use ratelimit_shared::Shared;
 use std::future::ready;
 use std::num::NonZeroU32;
 use std::sync::Arc;
-
-impl RateLimitLayer {
-    /// Creates a layer for a limit in any store, opened with [`Options`](crate::Options). Clients see the handle's
-    /// [name](Handle::name). Keep a clone of the handle to read its stats or to reset a key.
-    ///
-    /// # Errors
-    /// If the name is not valid in a header.
-    pub fn from_handle(handle: Handle, key: KeyFrom) -> Result<RateLimitLayer, Error> {
-        Ok(RateLimitLayer::shared(SharedLimited::from_handle(handle, &TermsOptions::default())?, key))
-    }
-
-    /// Creates a layer backed by the store at a URL, such as `memory://`, `file:///run/app/limits` or
-    /// `redis://cache:6379`. Layers with the same policy string, name and URL share counters. Clients see the name.
-    ///
-    /// It fails open when the store is down. For the local fallback, use [`from_handle`](Self::from_handle).
-    ///
-    /// # Errors
-    /// If the policy string, the name or the URL is invalid, or the store's Cargo feature is disabled.
-    pub fn open(limit: &str, name: &str, address: &str, key: KeyFrom) -> Result<RateLimitLayer, OpenError> {
-        Ok(RateLimitLayer::from_handle(Handle::open(limit, name, address)?, key)?)
-    }
-}
 
 impl SharedLimited {
     /// Pairs a [`Handle`] with its policy names and header options. If `options` has no names, clients see the handle's
