@@ -49,6 +49,9 @@ type Options struct {
 	// to the handler's ResponseWriter, as Echo does for an error, the refunded permits are charged again. Such a late
 	// status never causes a refund, and a write that bypasses that ResponseWriter is not seen.
 	//
+	// Other requests can take the refunded permits before they are charged again. To prevent that, wrap the outer code
+	// in a limit too: refunds wait for the outermost limit, which sees the final status.
+	//
 	// To refund the status of http.TimeoutHandler, put that handler inside the limit.
 	RefundIf func(status int) bool
 	// OnDenied writes a custom response to a denied request. The rate limit headers are added to it, but its own
@@ -79,6 +82,9 @@ type Options struct {
 	// View selects the limits for a request, such as its customer's plan, by returning a view from
 	// [ratelimit.Limiter.WithLimits]. If it returns nil, the limiter's own limits apply. An error causes a 500 response
 	// and a warning.
+	//
+	// Views share their counters. For separate counters, create one middleware per plan, and choose between them in a
+	// handler of your own.
 	View func(*http.Request) (*ratelimit.Limiter, error)
 	// NoRollBack keeps a request's permits when an inner limit denies it. By default they are returned.
 	//

@@ -33,8 +33,8 @@ import ratelimit.web.FilterBuilder.OnMissingKey;
  * }</pre>
  *
  * Nested limits all apply, outermost first. If one denies a request, the inner ones are not checked, and the permits of
- * the outer ones are {@linkplain FilterBuilder#rollBack rolled back}. A filter counts a request once, however often it
- * is dispatched.
+ * the outer ones are {@linkplain FilterBuilder#rollBack rolled back}. A filter counts a request once, even if it is
+ * also mapped for forwards, error pages and asynchronous dispatches.
  */
 public final class RateLimitFilter implements Filter {
     private static final int PANICKED = 107;
