@@ -10,6 +10,10 @@ import { pathToFileURL } from "node:url";
 import { createAdaptorServer } from "@hono/node-server";
 import { NestFactory } from "@nestjs/core";
 import { transformSync } from "esbuild";
+import Fastify from "fastify";
+import { Limiter, ManualClock } from "ratelimit-rs";
+import { concurrency } from "ratelimit-rs/concurrency";
+import { rateLimit } from "ratelimit-rs/fastify";
 import { pagesOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { startFront } from "../support/redis-front.mjs";
@@ -64,6 +68,16 @@ function section(title, stages, check) {
   }
 }
 
+const AsyncFunction = (async () => {}).constructor;
+
+/** Evaluates the code that the pattern's group finds in the page, with these names. */
+function evaluate(pattern, names = {}, around = (code) => code) {
+  const [, code] = pattern.exec(text);
+  return new AsyncFunction(...Object.keys(names), `return ${around(code)}`)(...Object.values(names));
+}
+
+const options = (pattern, names) => evaluate(pattern, names, (code) => `{ ${code} }`);
+
 const BOTH = ["before", "after"];
 // For libraries that these tests do not install, or that need their vendor's service.
 const ONLY_AFTER = ["after"];
@@ -100,12 +114,37 @@ section("Coming from express-rate-limit", BOTH, async (load, context) => {
   await assertLimit(app, "/", 50, from("2001:db8:0:1::1"));
 });
 
+test("a window from a setting", async () => {
+  const policy = await evaluate(/build the string: `` (.*?) ``/, { limit: 1000, windowMs: 600_000 });
+  assert.ok(text.includes(`gives \`${policy}\``));
+  assert.deepEqual(new Limiter(policy).policies, [{ algorithm: "sliding_window", limit: 1000, windowMs: 600_000 }]);
+});
+
 section("Coming from the Fastify plugin", BOTH, async (load, context) => {
   const fastify = await load("app");
   await fastify.ready();
   const app = await served(context, fastify.server);
   await assertLimit(app, "/login", 5, { method: "POST", json: {} });
   await assertLimit(app, "/", 100);
+});
+
+test("Fastify: a route rejects onExceeded and global", async () => {
+  for (const [name, value] of Object.entries({ onExceeded() {}, global: false })) {
+    const app = await Fastify().register(rateLimit, { max: 5 });
+    const config = { rateLimit: { max: 1, [name]: value } };
+    await assert.rejects(async () => app.get("/", { config }, async () => "").ready(), new RegExp(name));
+  }
+});
+
+test("Fastify: only onDenied gives a denial its old members", async () => {
+  async function oldMembers(more) {
+    const app = await Fastify().register(rateLimit, { max: 0, ...more });
+    const denial = await app.get("/", async () => "").inject("/");
+    assert.equal(denial.statusCode, 429);
+    return ["statusCode", "error", "message"].map((name) => denial.json()[name]);
+  }
+  assert.deepEqual(await oldMembers({}), [undefined, undefined, undefined]);
+  assert.deepEqual(await oldMembers(await options(/those, set `(.*?)`/)), [429, "Too Many Requests", "slow down"]);
 });
 
 section("Coming from the Nest throttler", ONLY_AFTER, async (load, context) => {
@@ -161,6 +200,53 @@ section("Coming from bottleneck", BOTH, async (load) => {
   await Promise.all(jobs);
   assert.deepEqual(started, numbers);
   assert.ok(performance.now() - resumedMs > 1.5 * gapMs);
+});
+
+section("Coming from p-throttle or p-queue", ONLY_AFTER, async (load) => {
+  globalThis.pageClock = new ManualClock(500);
+  const withClock = (code) => code.replace('ms")', 'ms", { clock: pageClock })');
+  const [throttled, limiter] = await load("[throttled, limiter]", withClock);
+  const started = [];
+  const jobs = [1, 2, 3].map((number) => throttled(() => started.push(number)));
+  await jobs[1];
+  globalThis.pageClock.advance(999);
+  await sleep(5);
+  assert.deepEqual(started, [1, 2]);
+  globalThis.pageClock.advance(1);
+  await jobs[2];
+
+  const consume = (more) => limiter.consume("other", { timeoutMs: Infinity, ...more });
+  assert.equal((await consume(await options(/`weight: .* \| `(.*?)`/))).remaining, 0);
+  for (const cost of [0, 1.5]) await assert.rejects(consume({ cost }), /cost/);
+  const stop = new AbortController();
+  const waiting = consume(await options(/^\| `signal` \| `(.*?)`/m, { signal: stop.signal }));
+  stop.abort();
+  await assert.rejects(waiting, { name: "AbortError" });
+});
+
+test("the table for p-queue", async () => {
+  const places = await evaluate(/`places = (.*?)`/, { concurrency });
+  const pending = () => evaluate(/`queue.pending` \| `(.*?)`/, { places });
+  let finish;
+  const stall = new Promise((resolve) => {
+    finish = resolve;
+  });
+  let started = 0;
+  function job() {
+    started += 1;
+    return stall;
+  }
+  const add = (signal) => evaluate(/`queue.add.*` \| `(.*?)`/, { places, job, signal });
+  const calls = Array.from({ length: 6 }, () => add());
+  const stop = new AbortController();
+  const aborted = add(stop.signal);
+  while (started < 5) await sleep(5);
+  stop.abort();
+  await assert.rejects(aborted, { name: "AbortError" });
+  assert.deepEqual([started, await pending()], [5, 5]);
+  finish();
+  await evaluate(/`queue.onIdle.*` \| `(.*?)`/, { calls }, (code) => `${code}(calls)`);
+  assert.deepEqual([started, await pending()], [6, 0]);
 });
 
 section("Coming from limiter", ONLY_AFTER, assertTenSearchesEach);

@@ -20,7 +20,8 @@ from ninja import NinjaAPI, Router, throttling
 from rest_framework.authentication import BaseAuthentication
 from rest_framework.views import APIView
 
-from ratelimit import RateLimitException
+from ratelimit import ManualClock, RateLimitException
+from ratelimit.web import RateLimit
 
 PAGE = (Path(__file__).parents[3] / "docs/guides/migrating-python.md").read_text("utf-8")
 SECTIONS = {section.partition("\n")[0]: section for section in PAGE.split("\n## ")}
@@ -104,6 +105,22 @@ def test_the_throttles_of_rest_framework(fence: str) -> None:
     with django_site("wsgi", [path("", View.as_view())], RATELIMIT_DEFAULTS=OWN_COUNTERS) as app:
         assert passed(app, times=101) == 100
         assert passed(app, times=1001, lines=[("x-user", b"ada")]) == 1000
+
+
+def test_a_rate_and_a_cache_key_of_rest_framework() -> None:
+    [policy] = re.findall(r'DEFAULT_THROTTLE_RATES.* becomes `"(.*)"`', PAGE)
+    [view] = re.findall("The view is `(.*)`", PAGE)
+    limit = RateLimit(policy, key=eval(f"lambda request: {view}.kwargs['shop']"), clock=ManualClock())
+
+    class View(APIView):
+        throttle_classes = (limit.drf,)
+
+        def get(self, _: Any, shop: str) -> HttpResponse:
+            return HttpResponse()
+
+    with django_site("wsgi", [path("<shop>", View.as_view())]) as app:
+        assert [passed(app, url, times=101) for url in ("/a", "/b")] == [100, 100]
+        assert dict(call(app, "/a").headers)["retry-after"] == "60"
 
 
 @before_and_after
