@@ -1,13 +1,14 @@
-// The checks for the sections of the web pages that are about a task, with their variants for each framework.
+// The checks for the recipes, with their variants for each framework, and for attaching a limit in unusual ways.
 import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
 import { get } from "node:http";
 import { HttpException } from "@nestjs/common";
 import { blocksOf } from "../support/pages.mjs";
 import { until } from "../support/programs.mjs";
 import { seen, start, statuses } from "../support/servers.mjs";
-import { warnings } from "../support/web-warnings.mjs";
+import { expectWarnings, warnings } from "../support/web-warnings.mjs";
+import { changed, inline, paste, texts } from "./pasted-recipes.mjs";
 import {
-  BY_TASK,
   from,
   header,
   limits,
@@ -16,6 +17,7 @@ import {
   onApp,
   passes,
   post,
+  redis,
   sections,
   serve,
   WEB,
@@ -24,7 +26,7 @@ import {
 
 /** Returns the rows of a section's table of frameworks: each the name of a test application, and the code in its cells. */
 function rowsOf(title, count) {
-  const rows = [...sections.get(`${BY_TASK}#${title}`).matchAll(/^\| (Fastify|Koa|Hono|Nest) (.*)/gm)];
+  const rows = [...texts.get(title).matchAll(/^\| (Fastify|Koa|Hono|Nest) (.*)/gm)];
   assert.equal(rows.length, count);
   return rows.map(([, name, cells]) => [
     name.replace("Nest", "Nest on Express"),
@@ -54,35 +56,35 @@ function programIn(name, { create = `new ${name}()`, before = "", options = "", 
   ].join("\n");
 }
 
-export const TASKS = {
-  async "Who is limited"(context, code) {
-    const app = await serve(context, code);
-    const ada = header("x-token", "ada-secret");
-    await limits(app, "/search", 20);
-    await limits(app, "/search", 0, header("x-token", "invented"));
-    await limits(app, "/search", 100, ada);
-    await limits(app, "/api", 1000, header("x-api-key", "a"));
-    await passes(app, "/api", 0, header("x-api-key", "b"));
-    assert.equal(await next(app, "/api", 0), 403);
-    for (const [peer, exports] of [
-      ["203.0.113.1", 3],
-      ["203.0.113.2", 3],
-      ["203.0.113.4", 3],
-      ["203.0.113.5", 1],
-    ]) {
-      seen.peer = peer;
-      for (const who of [ada, {}]) await limits(app, "/account", 20, who);
-      await limits(app, "/export", exports, post({}));
-    }
-    seen.peer = "203.0.113.3";
-    await statuses(app, "/search", 300, header("x-token", "guessed"));
-    await limits(app, "/account", 0, ada);
+const ADA = header("x-token", "ada-secret");
+const INVENTED = header("x-token", "invented");
+const USERS = "Limit each user, and guests by address";
+const whenPasted = (check) => async (context, code) => check(await paste(context, code));
 
-    for (const [name, key] of rowsOf("Who is limited", 4)) {
+/** The check of each recipe, by title. It receives the test's context, the recipe, and the clock of all limiters. */
+export const PASTED = {
+  async "Multiple processes"(context, code) {
+    // Redis has its own clock, so the window is long.
+    const program = changed(changed(code, "redis://127.0.0.1:6379", redis.url), "/minute", "/366d");
+    for (const count of [100, 0]) await limits(await paste(context, program), "/", count);
+  },
+  async [USERS](context, code) {
+    const app = await paste(context, code);
+    await limits(app, "/search", 20);
+    await limits(app, "/search", 0, INVENTED);
+    await limits(app, "/search", 100, ADA);
+    seen.peer = "203.0.113.1";
+    await limits(app, "/search", 0, ADA);
+
+    const crowded = await paste(context, code);
+    await statuses(crowded, "/search", 299, INVENTED);
+    await limits(crowded, "/search", 1, ADA);
+
+    for (const [name, userId] of rowsOf(USERS, 4)) {
       let user;
       const logInAndRead = (byIp) => (request) => {
         LOG_IN[name](request, user);
-        return evaluate(key, { clientIp: byIp() })(request);
+        return evaluate(userId, { request, context: request }) ?? byIp();
       };
       const routes = ({ byIp }) => [{ path: "/", limits: [["sliding 3/day", { key: logInAndRead(byIp) }]] }];
       const other = await start(context, name, routes);
@@ -94,8 +96,37 @@ export const TASKS = {
       await limits(other, "/", 3);
     }
   },
+  "Limit each API key": whenPasted(async (app) => {
+    await limits(app, "/", 1000, header("x-api-key", "a"));
+    await passes(app, "/", 0, header("x-api-key", "b"));
+    assert.equal(await next(app, "/", 0), 403);
+  }),
+  "Count by address and user together": whenPasted(async (app) => {
+    for (const peer of ["203.0.113.1", "203.0.113.2"]) {
+      seen.peer = peer;
+      for (const who of [ADA, {}]) await limits(app, "/", 20, who);
+      await limits(app, "/", 0, INVENTED);
+    }
+  }),
+  "Limit all clients together": whenPasted(async (app) => {
+    for (const [index, exports] of [3, 3, 3, 1, 0].entries()) {
+      seen.peer = `203.0.113.${index}`;
+      await limits(app, "/export", exports, post({}));
+    }
+  }),
+  async "Hash the addresses"(context, code) {
+    const route = 'app.get("/key", (request, response) => response.send(request.rateLimit.key));';
+    const app = await paste(context, code + route, "SECRET");
+    seen.peer = "10.0.0.1";
+    await limits(app, "/", 5, from("203.0.113.1"));
+    await limits(app, "/", 0, from("192.0.2.9, 203.0.113.1"));
+    await limits(app, "/", 5, from("2001:db8:1:2::1"));
+    await limits(app, "/", 0, from("2001:db8:1:2::2"));
+    const digest = createHmac("sha256", app.SECRET).update("2001:db8:1:3::/64").digest("hex");
+    assert.equal((await app.ask("/key", from("2001:db8:1:3::1"))).body, digest);
+  },
   async "Exempt some addresses"(context, code) {
-    const { isOffice, ...express } = await serve(context, code, "app, isOffice");
+    const { isOffice, ...express } = await paste(context, code, "isOffice");
     const apps = [express];
     for (const [name, setting, skip] of rowsOf("Exempt some addresses", 3)) {
       const isOption = setting.startsWith("key:");
@@ -112,16 +143,82 @@ export const TASKS = {
     }
     assert.equal(isOffice(undefined), false);
   },
+  "Deny some addresses": whenPasted(async (app) => {
+    for (const address of ["198.51.100.7", "::ffff:198.51.100.7", "64:ff9b::198.51.100.7", "2001:db8:bad:1::7"]) {
+      seen.peer = address;
+      const { status, headers } = await app.ask("/");
+      assert.deepEqual([status, headers["retry-after"]], [429, undefined]);
+      seen.peer = "10.0.0.1";
+      for (const chain of [address, `192.0.2.1, ${address}`]) await limits(app, "/", 0, from(chain));
+    }
+    await limits(app, "/", 0, from("198.51.100.7:4711"));
+    for (const chain of ["198.51.101.7", "198.51.100.7, 2001:db8:1::7"]) await passes(app, "/", 8, from(chain));
+    seen.peer = undefined;
+    await passes(app, "/", 8);
+    seen.peer = "198.51.100.7";
+    await limits(app, "/", 0, from("192.0.2.1"));
+    expectWarnings(/^untrusted_forwarding_field/);
+  }),
+  // recipes-ban.mjs has the other frameworks, and what escapes a ban.
+  async "Ban a client"(context, code, clock) {
+    const app = await paste(context, code);
+    seen.peer = "203.0.113.9";
+    clock.advance(3_599_000);
+    await limits(app, "/", 0);
+    clock.advance(1000);
+    await limits(app, "/", 5);
+
+    const store = `shared("1000000/second", { name: "bans", store: "${redis.url}", onStoreError: "local" })`;
+    const shared = changed(changed(code, "{ Limiter }", "{ shared }"), /new Limiter\(.*?\)/, store);
+    await paste(context, changed(shared, "banned.block", "await banned.block"));
+    await limits(await paste(context, changed(shared, /^banned\.block.*/m, "")), "/", 0);
+  },
+  async "Make retries count"(context, code, clock) {
+    const app = await paste(context, code);
+    for (let index = 0; index < 30; index++) {
+      assert.equal((await app.ask("/")).status, index < 5 ? 200 : 429);
+      clock.advance(10_000);
+    }
+    await statuses(app, "/", 200);
+    assert.equal((await app.ask("/")).headers["retry-after"], "60");
+    clock.advance(60_000);
+    await limits(app, "/", 5);
+  },
+  async "Change a limit at runtime"(context, code) {
+    const app = await paste(context, code, "flags");
+    await passes(app, "/", 5);
+    app.flags.search = 5;
+    await limits(app, "/", 0);
+  },
+  async "Custom responses"(context, code) {
+    const express = await paste(context, code);
+    await limits(express, "/", 5);
+    const denied = await express.ask("/");
+    assert.deepEqual([denied.body, denied.headers["retry-after"]], ['{"wait":60}', "60"]);
+
+    const rows = [...texts.get("Responses in JavaScript").matchAll(/^\| `?(\w+).* \| `(\(.*)` \|$/gm)];
+    assert.equal(rows.length, 5);
+    for (const [, framework, code] of rows) {
+      const name = framework.replace("Nest", "Nest on Express");
+      const onDenied = new Function("HttpException", `return ${code}`)(HttpException);
+      const app = await start(context, name, () => [
+        { path: "/", limits: [["sliding 1/day", { key: () => "ada", onDenied }]] },
+      ]);
+      await limits(app, "/", 1);
+      const { headers, body } = await app.ask("/");
+      assert.ok(body.includes("slow down") && headers["retry-after"] > 0, name);
+    }
+  },
   async "Log denials"(context, code) {
     const logDenial = code.slice(0, code.indexOf("app.use"));
-    const others = rowsOf("Log denials", 3).map(
-      ([name, before]) =>
-        logDenial.replace("/express", `/${name.toLowerCase()}`) + programIn(name, { before, count: 5 }),
-    );
+    const apps = [await paste(context, code)];
+    for (const [name, before] of rowsOf("Log denials", 3)) {
+      const program = logDenial.replace("/express", `/${name.toLowerCase()}`) + programIn(name, { before, count: 5 });
+      apps.push(await serve(context, program));
+    }
     const { mock } = context.mock.method(console, "warn", () => {});
-    for (const program of [code, ...others]) {
+    for (const app of apps) {
       mock.resetCalls();
-      const app = await serve(context, program);
       await passes(app, "/", 4);
       assert.equal(JSON.parse((await app.ask("/")).body).status, 429);
       await until(
@@ -132,86 +229,95 @@ export const TASKS = {
     }
   },
   async "Read the remaining requests in a handler"(context, code) {
-    const app = await serve(context, code);
+    const app = await paste(context, code);
     assert.equal((await app.ask("/quota")).body, '{"remaining":4}');
     const down = '{ name: "quota", store: () => Promise.reject(new Error("down")) }';
-    const open = await serve(context, code.replace(/rateLimit\(".*?"\)/, `rateLimit("3/day", ${down})`));
+    const open = await paste(context, changed(code, /rateLimit\(".*?"\)/, `rateLimit("3/day", ${down})`));
     assert.equal((await open.ask("/quota")).body, '{"remaining":null}');
     assert.match(warnings.pop().message, /so calls are allowed/);
     const { disableLimits } = await load('import { disableLimits } from "ratelimit-rs/express";', "disableLimits");
     context.after(disableLimits());
     assert.equal((await app.ask("/quota")).body, '{"remaining":null}');
   },
-  async "Reset a client"(context, recipe) {
-    const code = blocksOf(sections.get(`${BY_TASK}#Who is limited`))[0] + recipe;
-    const [app, { unblock }] = [await serve(context, code), await serve(context, code, "app, unblock")];
-    const [wrong, right] = ["0", "314159"].map((code) => ({ ...post({ code }), ...header("x-token", "ada-secret") }));
-    await passes(app, "/verify", 1, wrong);
-    assert.equal(await next(app, "/verify", 0, right), 200);
-    await limits(app, "/verify", 3, wrong);
-    await unblock(42);
-    await limits(app, "/verify", 3, wrong);
-  },
-  "Settle the true cost": onApp(async (app) => {
-    await passes(app, "/chat", 20, post({}));
-    await limits(app, "/chat", 4, post({ prompt: "hi" }));
-  }),
-  "Degrade instead of denying": onApp(async (express) => {
+  "Degrade instead of denying": whenPasted(async (app) => {
     for (const text of ["fresh", "fresh", "fresh", "cached"]) {
-      const { status, body } = await express.ask("/news");
+      const { status, body } = await app.ask("/news");
       assert.deepEqual([status, body], [200, `"${text}"`]);
     }
   }),
-  async "Change a limit at runtime"(context, code) {
-    const app = await serve(context, code.replace("/minute", "/366d"), "app, flags");
-    await passes(app, "/", 5);
-    app.flags.search = 5;
-    await limits(app, "/", 0);
-  },
-  async "Delay requests instead of denying"(context, code) {
-    const program = `import { ManualClock } from "ratelimit-rs";
-      const clock = new ManualClock(0);\n${code.replace('/second"', '/second", { clock }')}
-      app.get("/", (_, response) => response.json(clock.nowMs));`;
-    const app = await serve(context, program, "app, clock, pace");
+  async "Delay requests instead of denying"(context, code, clock) {
+    const app = await paste(context, code, "pace");
     const { mock } = context.mock.method(app.pace, "consume");
-    await passes(app, "/", 4);
+    await passes(app, "/search", 4);
     const untilCalls = (expected) =>
       until(
         () => mock.callCount(),
         (count) => count === expected,
       );
-    const abandoned = get({ host: "127.0.0.1", port: app.port, agent: false }).on("error", () => {});
+    const abandoned = get({ host: "127.0.0.1", port: app.port, path: "/search", agent: false }).on("error", () => {});
     await untilCalls(6);
     abandoned.destroy();
     await assert.rejects(mock.calls[5].result, { name: "AbortError" });
-    const sixth = app.ask("/");
+    const sixth = app.ask("/search");
     await untilCalls(7);
-    app.clock.advance(1000);
-    assert.equal((await sixth).body, "1000");
+    clock.advance(1000);
+    assert.equal((await sixth).body, '"results"');
+    assert.equal((await mock.calls[6].result).atMs, 1000);
     app.pace.block(seen.peer, { ms: 11_000 });
-    await limits(app, "/", 0);
+    await limits(app, "/search", 0);
     seen.peer = "192.0.2.2";
-    await passes(app, "/", 4);
+    await passes(app, "/search", 4);
+    await limits(app, "/", 95);
   },
-  async "Custom responses"(context, program) {
-    const express = await serve(context, program);
-    await limits(express, "/api", 5);
-    const denied = await express.ask("/api");
-    assert.ok(JSON.parse(denied.body).wait > 0 && denied.headers["retry-after"] > 0);
-
-    const rows = [...sections.get(`${BY_TASK}#Custom responses`).matchAll(/^\| `?(\w+).* \| `(\(.*)` \|$/gm)];
-    assert.equal(rows.length, 6);
-    for (const [, framework, code] of rows) {
-      const name = { Express: "Express 5", Nest: "Nest on Express" }[framework] ?? framework;
-      const onDenied = new Function("HttpException", `return ${code}`)(HttpException);
-      const app = await start(context, name, () => [
-        { path: "/", limits: [["sliding 1/day", { key: () => "ada", onDenied }]] },
-      ]);
-      await limits(app, "/", 1);
-      const { headers, body } = await app.ask("/");
-      assert.ok(body.includes("slow down") && headers["retry-after"] > 0, name);
+  async "Settle the true cost"(context, code) {
+    await limits(await paste(context, code), "/chat", 4, post({}));
+    const refund = inline("Settle the true cost", "tokens.refund");
+    await passes(await paste(context, changed(code, "tokens.settle(request, used)", refund)), "/chat", 20, post({}));
+  },
+  async "Reset a client"(context, code) {
+    const app = await paste(context, code, "codes");
+    const ada = { ...post({}), ...ADA };
+    await passes(app, "/verify/0", 1, ada);
+    assert.equal((await app.ask("/verify/314159", ada)).body, '"verified"');
+    await limits(app, "/verify/0", 3, ada);
+    evaluate(inline("Reset a client from elsewhere", "codes.reset"), { codes: app.codes });
+    await limits(app, "/verify/0", 3, ada);
+    assert.equal(await next(app, "/verify/0", 0, post({})), 403);
+  },
+  async "Declare your proxies"(context, code) {
+    const networks = inline("Declare your proxies", '["10.');
+    seen.peer = "10.0.0.1";
+    for (const program of [code, changed(code, "trustedProxies: 1", `trustedProxies: ${networks}`)]) {
+      const app = await paste(context, program);
+      await limits(app, "/", 100, from("203.0.113.1"));
+      await limits(app, "/", 0, from("192.0.2.1, 203.0.113.1"));
+      await passes(app, "/", 1, from("203.0.113.2"));
     }
   },
+  async "Behind Cloudflare"(context, code) {
+    const app = await paste(context, code);
+    const connecting = (address) => header("cf-connecting-ip", address);
+    seen.peer = "173.245.48.1";
+    await limits(app, "/", 100, connecting("203.0.113.9"));
+    seen.peer = "2400:cb00::1";
+    await limits(app, "/", 0, connecting("203.0.113.9"));
+    await passes(app, "/", 1, connecting("203.0.113.8"));
+    seen.peer = "192.0.2.1";
+    await limits(app, "/", 100, connecting("198.51.100.1"));
+    await limits(app, "/", 0, connecting("198.51.100.2"));
+    expectWarnings(/^untrusted_forwarding_field/);
+
+    const balanced = await paste(context, changed(code, "= [", '= ["10.0.0.0/8", '));
+    seen.peer = "10.0.0.1";
+    await limits(balanced, "/", 100, connecting("203.0.113.9"));
+    await passes(balanced, "/", 1, connecting("203.0.113.8"));
+  },
+  "Find the number of proxies": whenPasted(async (app) => {
+    const forwarded = "192.0.2.99, 203.0.113.9, 198.51.100.4";
+    assert.deepEqual(JSON.parse((await app.ask("/proxies", from(forwarded))).body), { forwarded });
+    expectWarnings(/^untrusted_forwarding_field/);
+    await limits(app, "/", 4);
+  }),
 };
 
 export const ATTACHING = {
@@ -242,20 +348,5 @@ export const ATTACHING = {
     await streams[0].body.cancel();
     await until(open, ({ ok }) => ok);
     await streams[1].body.cancel();
-  }),
-};
-
-export const PROXIES = {
-  "Declare your proxies": onApp(async (app) => {
-    seen.peer = "10.0.0.1";
-    for (const path of ["/shop", "/news"]) {
-      await limits(app, path, 100, from("203.0.113.1"));
-      await limits(app, path, 0, from("192.0.2.1, 203.0.113.1"));
-      await passes(app, path, 1, from("203.0.113.2"));
-    }
-  }),
-  "Find the number of proxies": onApp(async (app) => {
-    const forwarded = "192.0.2.99, 203.0.113.9, 198.51.100.4";
-    assert.deepEqual(JSON.parse((await app.ask("/proxies", from(forwarded))).body), { forwarded });
   }),
 };

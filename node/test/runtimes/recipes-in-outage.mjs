@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { transformSync } from "esbuild";
 import { blocksOf } from "../support/pages.mjs";
 import { until } from "../support/programs.mjs";
+import { changed, paste } from "./pasted-recipes.mjs";
 import { limits, load, serve } from "./recipes.mjs";
 
 /** Returns the block of a guide that has `marker`. */
@@ -24,8 +25,8 @@ const SHARED = 'import { redisThrough, shared } from "ratelimit-rs";\n';
 
 /** Serves a recipe with a failing limiter in place of its policy string or its own limiter. */
 function serveRecipe(context, marker, mode) {
-  const code = blockOf("recipes.md", marker).replace(/"sliding .*?"|new Limiter\(.*?\)/, limiter(mode));
-  return serve(context, SHARED + code);
+  const code = changed(blockOf("recipes.md", marker), /"sliding .*?"|new Limiter\(.*?\)/, limiter(mode));
+  return paste(context, SHARED + code);
 }
 
 for (const [mode, status, remaining] of [
@@ -65,8 +66,8 @@ for (const [mode, allowed, waitS] of [
   test(`responses and logs name the true wait in an outage, under ${mode}`, async (context) => {
     const assertIsWait = (seconds) => assert.ok(Math.abs(seconds / waitS - 1) < 0.01, `${seconds} s`);
     const custom = await serveRecipe(context, "function onDenied(", mode);
-    await limits(custom, "/api", allowed);
-    assertIsWait(JSON.parse((await custom.ask("/api")).body).wait);
+    await limits(custom, "/", allowed);
+    assertIsWait(JSON.parse((await custom.ask("/")).body).wait);
 
     const { mock } = context.mock.method(console, "warn", () => {});
     await limits(await serveRecipe(context, "function logDenial(", mode), "/", allowed);
@@ -75,9 +76,18 @@ for (const [mode, allowed, waitS] of [
   });
 }
 
+for (const [mode, allowed] of [
+  ["local", 2],
+  ["deny", 0],
+]) {
+  test(`charging a retry does not fail in an outage, under ${mode}`, async (context) => {
+    await limits(await serveRecipe(context, "function countRetry(", mode), "/", allowed);
+  });
+}
+
 for (const mode of ["allow", "local"]) {
   test(`delayed requests are paced in an outage, under ${mode}`, async (context) => {
-    await limits(await serveRecipe(context, "const pace =", mode), "/", 2);
+    await limits(await serveRecipe(context, "const pace =", mode), "/search", 2);
   });
 }
 

@@ -37,7 +37,6 @@ export const sections = new Map(
 export const codeOf = (id) => blocksOf(sections.get(id)).join("");
 
 export const WEB = "docs/languages/javascript-web.md";
-export const BY_TASK = "docs/guides/recipes.md";
 
 /** What recipes without a framework of their own continue. The query says who has logged in. */
 const EXPRESS = `import express from "express";

@@ -7,13 +7,18 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { ManualClock } from "ratelimit-rs";
+import { setClock } from "ratelimit-rs/testing";
+import { blocksOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { seen, served } from "../support/servers.mjs";
 import { expectWarnings, warnings } from "../support/web-warnings.mjs";
-import { ATTACHING, PROXIES, TASKS } from "./recipes-by-task.mjs";
+import { RECIPE_PAGES, inline, recipeOf, texts } from "./pasted-recipes.mjs";
+import "./recipes-ban.mjs";
+import { ATTACHING, PASTED } from "./recipes-by-task.mjs";
 import "./recipes-in-outage.mjs";
 import {
-  BY_TASK, WEB, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, post, redis, sections,
+  WEB, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, post, redis, sections,
   serve, write,
 } from "./recipes.mjs";
 import { stopwatch } from "../support/time.mjs";
@@ -168,8 +173,6 @@ const TESTS = "docs/guides/tests.md";
 const RECIPES = {
   [QUICK_START]: { "Share the limit through Redis": sharesLimit(5) },
   [WEB]: { ...FRAMEWORKS, ...ATTACHING },
-  [BY_TASK]: { ...TASKS, "Multiple processes": sharesLimit(100) },
-  "docs/guides/proxies.md": PROXIES,
   [LOGIN]: LOGINS,
   "docs/guides/plans.md": PLANS,
   [TESTS]: {
@@ -201,8 +204,9 @@ async function byDefault(context, code) {
   await limits(await serve(context, code), "/", Number(limit));
 }
 
+const isPasted = (id) => RECIPE_PAGES.includes(id.split("#")[0]);
 const checks = new Map([
-  ...[...sections.keys()].filter((id) => codeOf(id) !== "").map((id) => [id, byDefault]),
+  ...[...sections.keys()].filter((id) => codeOf(id) !== "" && !isPasted(id)).map((id) => [id, byDefault]),
   ...Object.entries(RECIPES).flatMap(([page, all]) => Object.entries(all).map(([title, check]) => [`${page}#${title}`, check])),
 ]);
 
@@ -213,6 +217,29 @@ for (const [id, check] of checks) {
     expectWarnings();
   });
 }
+
+const withCode = [...texts.keys()].filter((title) => blocksOf(texts.get(title)).length > 0);
+for (const title of new Set([...withCode, ...Object.keys(PASTED)])) {
+  test(`the recipe "${title}" works when pasted alone`, async (context) => {
+    assert.ok(title in PASTED, "add this recipe to PASTED in recipes-by-task.mjs");
+    assert.match(texts.get(title), /^```python\n[^`]*^```\n\n```js$/m, "the Python block must come directly before it");
+    const clock = new ManualClock(0);
+    context.after(setClock(clock));
+    seen.peer = "127.0.0.1";
+    await PASTED[title](context, recipeOf(title), clock);
+    expectWarnings();
+  });
+}
+
+test("Fastify accepts the schema of the 429, and keeps the denial's body", async (context) => {
+  const app = await serve(context, `import Fastify from "fastify";
+    import { rateLimit } from "ratelimit-rs/fastify";
+    const app = Fastify();
+    await app.register(rateLimit, { limit: "sliding 3/day" });
+    app.get("/", { ${inline("Document the 429 in OpenAPI", "schema:")} }, async () => "");`);
+  await limits(app, "/", 3);
+  assert.equal(JSON.parse((await app.ask("/")).body).status, 429);
+});
 
 for (const [id, path] of [[`${QUICK_START}#Share the limit through Redis`, "/"], [`${LOGIN}#Limit failed logins`, "/login"]]) {
   test(`${id} keeps limiting while Redis is down`, async (context) => {

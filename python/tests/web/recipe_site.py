@@ -17,7 +17,7 @@ from test_recipes import Page
 from ratelimit.web import RateLimit, RateLimitMiddleware
 
 Handler = Callable[[Any], object]
-USER_IDS = {"fastapi": "request.state.user_id", "flask": "g.user_id", "django": "request.user.pk"}
+FRAMEWORKS = ("fastapi", "flask", "django")
 
 
 def user_of(request: Any) -> int | None:
@@ -37,10 +37,6 @@ class Site:
 
     def __init__(self, framework: str, page: Page, stack: ExitStack) -> None:
         self.framework, self.page, self._stack = framework, page, stack
-        if "user_id" in page:
-            # The reader replaces the body of this function with the entry in the page's table.
-            page["g"] = flask.g
-            page["user_id"].__code__ = page.inline(USER_IDS[framework], "lambda request: {}").__code__
 
     def serve(self, *names: str, handler: Handler = lambda _: "") -> Any:
         """Returns an application whose route `/` has the page's limits of these names, outermost first."""
@@ -76,13 +72,8 @@ class Site:
         return self._stack.enter_context(django_site("wsgi", [path("", view)], MIDDLEWARE=middleware))
 
 
-@pytest.fixture(params=USER_IDS)
+@pytest.fixture(params=FRAMEWORKS)
 def site(request: pytest.FixtureRequest, page: Page) -> Iterator[Site]:
     """Serves the importing module's `page` fixture in each framework."""
     with ExitStack() as stack:
         yield Site(request.param, page, stack)
-
-
-def via_proxy(forwarded_for: str, user: int = 0) -> Any:
-    """Returns the arguments of a request that arrives through a proxy."""
-    return {"peer": "10.0.0.1", "lines": [("x-forwarded-for", forwarded_for.encode()), ("x-user", b"%d" % user)]}

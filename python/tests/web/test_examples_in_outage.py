@@ -6,7 +6,6 @@ import json
 import socket
 import uuid
 from collections.abc import Iterator
-from contextlib import ExitStack
 from types import SimpleNamespace
 from typing import Any
 from unittest import mock
@@ -16,8 +15,9 @@ import pytest
 from conftest import PATIENCE_S, Redis
 from fastapi import HTTPException
 from interfaces import call, passed
-from recipe_site import Site
-from test_recipes import FENCE, LOGIN, MIGRATING, PLANS, RECIPES, ROOT, WEB, Page
+from pasted_recipes import Change, Recipe, paste
+from pasted_recipes import recipe as recipe
+from test_recipes import FENCE, LOGIN, MIGRATING, PLANS, ROOT, WEB, Page
 
 import ratelimit
 from ratelimit.web import Limits, RateLimit
@@ -33,6 +33,11 @@ class Outage:
 
     def limiter(self, policy: Any) -> Any:
         return ratelimit.shared(policy, name=uuid.uuid4().hex, store=self.url, on_store_error=self.mode)
+
+    def in_place_of(self, code: str) -> Change:
+        """Returns the change that gives a recipe such a limiter, which allows one request a day."""
+        options = f"name={uuid.uuid4().hex!r}, store={self.url!r}, on_store_error={self.mode!r}"
+        return code, f'__import__("ratelimit").shared("sliding 1/day", {options})'
 
     def expected(self, **by_mode: Any) -> Any:
         return by_mode[self.mode]
@@ -113,37 +118,57 @@ def test_the_throttle_of_ninja(down: Outage) -> None:
     assert throttle.wait() == down.expected(allow=0, local=pytest.approx(86_400, rel=0.01), deny=1)
 
 
-def test_a_handler_that_reads_its_decisions(down: Outage) -> None:
-    page = Page(RECIPES, down.url)
-    page["soft"] = RateLimit(down.limiter("sliding 1/day"), dry_run=True)
-    site = Site("flask", page, ExitStack())
-    app = site.serve("soft", handler=lambda request: f"{page['news'](request)} {page['remaining'](request)}")
-    expected = down.expected(allow=[b"fresh None"] * 2, local=[b"fresh 0", b"cached 0"], deny=[b"cached None"] * 2)
-    assert [call(app).body for _ in range(2)] == expected
+@paste("Degrade instead of denying", "FastAPI", "Flask")
+def test_a_soft_limit(down: Outage, recipe: Recipe) -> None:
+    app = recipe.start(down.in_place_of('"sliding 3/minute"'))
+    expected = down.expected(allow=["fresh"] * 2, local=["fresh", "cached"], deny=["cached"] * 2)
+    assert [json.loads(call(app, "/news").body) for _ in range(2)] == expected
 
 
+@paste("Read the remaining requests in a handler", "FastAPI", "Flask")
+def test_a_handler_shows_only_a_true_count(down: Outage, recipe: Recipe) -> None:
+    policy, limiter = down.in_place_of('"sliding 5/minute"')
+    app = recipe.start((policy, f"{limiter}, dry_run=True"))
+    assert json.loads(call(app, "/quota").body) == {"remaining": down.expected(allow=None, local=0, deny=None)}
+
+
+@paste("Delay requests instead of denying", "FastAPI")
 @pytest.mark.parametrize("down", ["allow", "local"], indirect=True)
-def test_delayed_requests_are_paced_by_the_fallback(down: Outage) -> None:
-    names = run(RECIPES, "def wait_for_turn(", Limiter=lambda _: down.limiter("sliding 1/day"), Any=Any, client_ip=str)
-    asyncio.run(names["wait_for_turn"]("ada"))
-    with pytest.raises(ratelimit.RateLimited):
-        asyncio.run(names["wait_for_turn"]("ada"))
+def test_delayed_requests_are_paced_by_the_fallback(down: Outage, recipe: Recipe) -> None:
+    assert passed(recipe.start(down.in_place_of('Limiter("bucket 5 + 1/second")')), "/search") == 1
+
+
+@paste("Make retries count", "FastAPI")
+def test_charging_a_retry_does_not_fail(down: Outage, recipe: Recipe) -> None:
+    app = recipe.start(down.in_place_of('Limiter("sliding 5/minute")'))
+    assert passed(app) == down.expected(allow=8, local=1, deny=0)
+
+
+def denial(down: Outage, app: Any) -> bytes:
+    assert passed(app) == down.expected(local=1, deny=0)
+    return call(app).body
+
+
+def true_wait_s(down: Outage) -> Any:
+    return down.expected(local=pytest.approx(86_400, rel=0.01), deny=1)
+
+
+@paste("Custom responses", "Flask")
+@pytest.mark.parametrize("down", ["local", "deny"], indirect=True)
+def test_a_custom_response_names_the_true_wait(down: Outage, recipe: Recipe) -> None:
+    app = recipe.start(down.in_place_of('"sliding 5/minute"'))
+    assert json.loads(denial(down, app))["wait"] == true_wait_s(down)
+
+
+@paste("Log denials", "Flask")
+@pytest.mark.parametrize("down", ["local", "deny"], indirect=True)
+def test_a_log_names_the_true_wait(down: Outage, recipe: Recipe, caplog: pytest.LogCaptureFixture) -> None:
+    denial(down, recipe.start(down.in_place_of('"sliding 5/minute"')))
+    assert [record.args for record in caplog.records if record.name == "shop"][-1] == ("192.0.2.1", true_wait_s(down))
 
 
 @pytest.mark.parametrize("down", ["local", "deny"], indirect=True)
-def test_responses_and_logs_name_the_true_wait(down: Outage, caplog: pytest.LogCaptureFixture) -> None:
-    def limit(_: str, **options: Any) -> RateLimit:
-        return RateLimit(down.limiter("sliding 1/day"), **options)
-
-    def denial(limit: RateLimit, app: flask.Flask) -> bytes:
-        app.get("/")(limit.flask(lambda: ""))
-        assert passed(app) == down.expected(local=1, deny=0)
-        return call(app).body
-
-    wait_s = down.expected(local=pytest.approx(86_400, rel=0.01), deny=1)
-    polite = run(RECIPES, "polite =", RateLimit=limit)["polite"]
-    assert json.loads(denial(polite, flask.Flask("shop")))["wait"] == wait_s
-    logged = run(RECIPES, "logged =", RateLimit=limit, Any=Any, client_ip=lambda _: "ada")["logged"]
-    with_handler = run(WEB, "@web.errorhandler(429)", web=flask.Flask("shop"))["web"]
-    assert int(denial(logged, with_handler).split()[-2]) == wait_s
-    assert [record.args for record in caplog.records if record.name == "shop"][-1] == ("ada", wait_s)
+def test_an_error_handler_names_the_true_wait(down: Outage) -> None:
+    app = run(WEB, "@web.errorhandler(429)", web=flask.Flask("shop"))["web"]
+    app.get("/")(RateLimit(down.limiter("sliding 1/day")).flask(lambda: ""))
+    assert int(denial(down, app).split()[-2]) == true_wait_s(down)

@@ -1,47 +1,71 @@
-"""The examples of docs/guides/proxies.md do what the page says."""
+"""Each example of docs/guides/proxies.md does what the page says when pasted alone."""
 
 import json
 import re
-from collections.abc import Iterator
+from typing import Any
 
 import pytest
-from conftest import Redis
 from fastapi.responses import PlainTextResponse
 from interfaces import call, passed
-from recipe_site import Site, via_proxy
-from recipe_site import site as site
-from test_recipes import PROXIES, Page
+from pasted_recipes import PAGES, Recipe, inline, paste, recipes_of, tested, via_proxy
+from pasted_recipes import recipe as recipe
 
-import ratelimit
-from ratelimit.testing import use_clock
 from ratelimit.web import RateLimit, by_ip
 
-
-@pytest.fixture
-def page(redis: Redis) -> Iterator[Page]:
-    with use_clock(ratelimit.ManualClock()):
-        yield Page(PROXIES, redis.url)
+PROXIES = "docs/guides/proxies.md"
+EDGES = ["173.245.48.1", "2400:cb00::1"]
 
 
-@pytest.mark.parametrize("name", ["behind_one_proxy", "behind_a_network"])
-def test_proxies(site: Site, name: str) -> None:
-    app, chains = site.serve(name), ["192.0.2.6, 203.0.113.9", "203.0.113.8"]
+def test_each_example_has_a_test() -> None:
+    assert set(recipes_of(PROXIES)) - tested == set()
+
+
+@paste("Declare your proxies")
+@pytest.mark.parametrize("has_networks", [False, True])
+def test_proxies(recipe: Recipe, has_networks: bool) -> None:
+    networks = ("trusted_proxies=1", "trusted_proxies=" + inline('["10.0.0.0/8"]'))
+    app = recipe.start(networks) if has_networks else recipe.start()
     assert passed(app, times=101, **via_proxy("203.0.113.9")) == 100
-    assert [call(app, **via_proxy(chain)).status for chain in chains] == [429, 200]
+    assert [call(app, **via_proxy(chain)).status for chain in ("192.0.2.6, 203.0.113.9", "203.0.113.8")] == [429, 200]
 
 
-def test_finding_the_number_of_proxies(page: Page) -> None:
-    chain = "192.0.2.99, 203.0.113.9, 198.51.100.4"
-    report = call(page["app"], "/proxies", **via_proxy(chain)).body.decode()
-    assert f"```json\n{report}\n```" in page.text
-    table = dict(re.findall(r"^\| `(.*?)` \| `(.*?)` \|", page.text, re.MULTILINE))
+@paste("Declare your proxies")
+def test_a_handler_can_look_at_the_key(recipe: Recipe) -> None:
+    route = f'@app.get("/key")\nasync def key(request: Request) -> str:\n    return {inline("client_ip(")}\n'
+    app = recipe.start(more=f"from fastapi import Request\n{route}")
+    assert call(app, "/key", **via_proxy("192.0.2.99, 203.0.113.9")).body == b'"203.0.113.9"'
+
+
+def connecting(address: str, peer: str) -> Any:
+    return {"peer": peer, "lines": [("cf-connecting-ip", address.encode())]}
+
+
+@paste("Behind Cloudflare")
+def test_the_header_of_cloudflare_counts_only_from_its_networks(recipe: Recipe) -> None:
+    app = recipe.start()
+    assert [passed(app, times=101, **connecting("203.0.113.9", edge)) for edge in EDGES] == [100, 0]
+    assert call(app, **connecting("203.0.113.8", EDGES[0])).status == 200
+    forged = [call(app, **connecting(f"198.51.100.{number}", "192.0.2.1")).status for number in range(101)]
+    assert forged == [200] * 100 + [429]
+    assert call(app, **connecting("203.0.113.7", "203.0.113.9")).status == 429
+
+
+@paste("Behind Cloudflare")
+def test_a_load_balancer_behind_cloudflare(recipe: Recipe) -> None:
+    app = recipe.start(("CLOUDFLARE = [", 'CLOUDFLARE = ["10.0.0.0/8", '))
+    assert passed(app, times=101, **connecting("203.0.113.9", "10.0.0.1")) == 100
+    assert call(app, **connecting("203.0.113.8", "10.0.0.1")).status == 200
+
+
+@paste("Find the number of proxies", "FastAPI")
+def test_finding_the_number_of_proxies(recipe: Recipe) -> None:
+    app, chain = recipe.start(), "192.0.2.99, 203.0.113.9, 198.51.100.4"
+    report = call(app, "/proxies", **via_proxy(chain)).body.decode()
+    assert f"```json\n{report}\n```" in PAGES[PROXIES]
+    assert passed(app) == 5
+    table = dict(re.findall(r"^\| `(.*?)` \| `(.*?)` \|", PAGES[PROXIES], re.MULTILINE))
     assert len(table) == 5
     for proxies, key in table.items():
         limit = RateLimit("sliding 3/minute", key=by_ip(trusted_proxies=json.loads(proxies)))
         call(limit.asgi(PlainTextResponse()), peer="10.0.0.2", lines=[("x-forwarded-for", chain.encode())])
         assert limit.limiter.remaining(key) == 2
-
-
-def test_a_handler_can_look_at_the_key(site: Site) -> None:
-    app = site.serve(handler=lambda request: site.page.inline("client_ip(", request=request))
-    assert call(app, **via_proxy("192.0.2.99, 203.0.113.9")).body == b"203.0.113.9"

@@ -35,8 +35,6 @@ ROOT = Path(__file__).parents[3]
 FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 QUICK_START = "quickstart/python.md"
 WEB = "languages/python-web.md"
-RECIPES = "guides/recipes.md"
-PROXIES = "guides/proxies.md"
 LOGIN = "guides/login.md"
 PLANS = "guides/plans.md"
 MIGRATING = "guides/migrating-python.md"
@@ -49,8 +47,6 @@ class Page(dict[str, Any]):
         super().__init__(__name__="page")
         self.text = (ROOT / "docs" / name).read_text("utf-8")
         code = "\n".join(FENCE.findall(self.text)[:blocks]).replace("redis://localhost:6379", redis_url)
-        if name == RECIPES:  # Its tests send their requests through a proxy.
-            code = code.replace("trusted_proxies=0", "trusted_proxies=1")
         exec(code, self)
 
     def inline(self, start: str, around: str = "{}", **names: Any) -> Any:
@@ -196,8 +192,6 @@ def test_a_suspension_leaves_the_quota_alone(load: Load) -> None:
 
 def test_custom_responses(load: Load) -> None:
     page = load(WEB)
-    polite = load(RECIPES)["polite"].asgi(Response())
-    assert (passed(polite), call(polite).body) == (5, b'{"wait": 60.0}')
     assert (passed(page["web"], "/search"), call(page["web"], "/search").body) == (5, b"Come back in 1 s")
     page["app"].get("/guarded")(ratelimit.limit("sliding 2/hour")(lambda: ""))
     assert passed(page["app"], "/guarded") == 2

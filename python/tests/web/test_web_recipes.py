@@ -1,119 +1,306 @@
-"""Each recipe of docs/guides/recipes.md does what the page says, in FastAPI, Flask and Django."""
+"""Each recipe of docs/guides/recipes.md does what the page says when pasted alone, in FastAPI, Flask and Django."""
 
 import asyncio
+import hmac
 import json
 import uuid
-from collections.abc import Iterator
-from contextlib import ExitStack
 from types import SimpleNamespace
 from typing import Any
 
+import httpx
 import pytest
-from conftest import Redis
+from conftest import Redis, eventually
 from django.http import HttpResponse
 from django.urls import path
-from fastapi import FastAPI, Request
 from fastapi.responses import JSONResponse, PlainTextResponse
 from interfaces import call, django_site, passed
-from recipe_site import Site, user_of, via_proxy
-from recipe_site import site as site
+from interpreter import said
+from pasted_recipes import Change, Recipe, inline, paste, recipes_of, tested, via_proxy
+from pasted_recipes import recipe as recipe
+from redis import Redis as Client
 from rest_framework.authentication import BaseAuthentication
 from rest_framework.views import APIView
-from test_recipes import RECIPES, Page
 
-import ratelimit
-from ratelimit.testing import limits_off, use_clock
-from ratelimit.web import Limits, RateLimit, RateLimitMiddleware
+from ratelimit.testing import limits_off
+from ratelimit.web import RateLimit
 
+ADA = [("x-token", b"ada-secret")]
+INVENTED = [("x-token", b"invented")]
+BANNED = "203.0.113.9"
+PREFLIGHT = [("origin", b"https://app.example"), ("access-control-request-method", b"GET")]
+OTHER_ROUTES = """
+from ratelimit.web import exempt
 
-@pytest.fixture
-def page(redis: Redis) -> Iterator[Page]:
-    with use_clock(ratelimit.ManualClock()):
-        yield Page(RECIPES, redis.url)
+own = RateLimit("sliding 7/minute", name="own", override_defaults=True)
 
+@app.get("/own", dependencies=[own.fastapi()])
+async def with_own_limit() -> str:
+    return ""
 
-def test_workers_share_a_limit(site: Site, redis: Redis) -> None:
-    site.page["across_workers"].limiter.reset("192.0.2.80")
-    other_worker = Page(RECIPES, redis.url)["across_workers"].asgi(PlainTextResponse())
-    assert passed(other_worker, times=97, peer="192.0.2.80") == 97
-    assert passed(site.serve("across_workers"), peer="192.0.2.80") == 3
-
-
-def test_users_and_guests(site: Site) -> None:
-    app = site.serve("per_user")
-    assert [passed(app, times=21, **via_proxy(address)) for address in ("203.0.113.1", "203.0.113.2")] == [20, 20]
-    assert passed(app, times=101, **via_proxy("203.0.113.1", user=42)) == 100
-    assert [call(app, **via_proxy("203.0.113.3", user)).status for user in (42, 43)] == [429, 200]
+@app.get("/health")
+@exempt
+async def health() -> str:
+    return ""
+"""
 
 
-def test_the_denied_requests_of_a_guest_count_for_its_address(site: Site) -> None:
-    assert passed(site.serve("per_address", "per_user"), times=25, **via_proxy("203.0.113.1")) == 20
-    assert site.page["per_address"].limiter.remaining("203.0.113.1") == 275
+def test_each_recipe_has_a_test() -> None:
+    assert set(recipes_of("docs/guides/recipes.md")) - tested == set()
 
 
-def test_users_with_the_tokens_of_rest_framework(page: Page) -> None:
+@paste("Multiple processes")
+def test_workers_share_a_limit(recipe: Recipe, redis: Redis) -> None:
+    # Redis has its own clock, so the window is long.
+    changes = [("redis://localhost:6379", redis.url), ("/minute", "/366d"), ('"api"', repr(uuid.uuid4().hex))]
+    assert passed(recipe.start(*changes), times=97) == 97
+    assert passed(recipe.start(*changes)) == 3
+
+
+USERS = "Limit each user, and guests by address"
+
+
+def with_users(recipe: Recipe, *changes: Change) -> Any:
+    user_id = {"FastAPI": "request.state.user_id", "Flask": "g.user_id", "Django": "request.user.pk"}
+    return recipe.start(("request.state.user_id", inline(user_id[recipe.framework])), *changes)
+
+
+@paste(USERS)
+def test_users_and_guests(recipe: Recipe) -> None:
+    app = with_users(recipe)
+    assert [passed(app, "/search", times=21, peer=peer) for peer in ("192.0.2.1", "192.0.2.2")] == [20, 20]
+    assert call(app, "/search", lines=INVENTED).status == 429
+    assert passed(app, "/search", times=101, lines=ADA) == 100
+    assert call(app, "/search", lines=ADA, peer="192.0.2.3").status == 429
+
+
+@paste(USERS)
+def test_guests_who_retry_use_up_the_limit_of_their_address(recipe: Recipe) -> None:
+    app = with_users(recipe)
+    assert passed(app, "/search", times=299, lines=INVENTED) == 20
+    assert passed(app, "/search", lines=ADA) == 1
+
+
+@paste(USERS)
+def test_limiting_only_guests(recipe: Recipe) -> None:
+    app = with_users(recipe, ('"sliding 100/minute"', "None"))
+    assert [passed(app, "/search", times=101, lines=lines) for lines in (ADA, [])] == [101, 20]
+
+
+@paste(USERS, "Django")
+def test_users_with_the_tokens_of_rest_framework(recipe: Recipe) -> None:
     class Tokens(BaseAuthentication):
         def authenticate(self, request: Any) -> Any:
-            return (SimpleNamespace(pk=user), None) if (user := user_of(request)) else None
+            return (SimpleNamespace(pk=42), None) if "x-token" in request.headers else None
 
-    Site("django", page, ExitStack())
-    members = {"authentication_classes": [Tokens], "throttle_classes": [page.inline("per_user.drf")]}
+    with_users(recipe)
+    members = {"authentication_classes": [Tokens], "throttle_classes": [eval(inline("per_user.drf"), recipe.names)]}
     view: Any = type("Api", (APIView,), members | {"get": lambda *_: HttpResponse()})
     with django_site("wsgi", [path("", view.as_view())]) as app:
-        assert [passed(app, times=22, **via_proxy("203.0.113.1", user)) for user in (0, 42)] == [20, 22]
+        assert [passed(app, times=22, lines=lines) for lines in ([], ADA)] == [20, 22]
 
 
-def test_a_list_with_a_missing_part_leaves_guests_unlimited(site: Site) -> None:
-    site.page["listed"] = site.page.with_option("key=[client_ip")
-    app = site.serve("listed")
-    assert [passed(app, **via_proxy("203.0.113.1", user)) for user in (0, 42)] == [8, 2]
-
-
-def test_address_and_user_together(site: Site) -> None:
-    app = site.serve("accounts")
-    for address in ("203.0.113.1", "203.0.113.2"):
-        assert [passed(app, times=21, **via_proxy(address, user)) for user in (0, 42)] == [20, 20]
-
-
-def test_api_keys(site: Site) -> None:
-    app = site.serve("per_api_key")
-    site.page["per_api_key"].limiter.charge("a", 997)
+@paste("Limit each API key")
+def test_api_keys(recipe: Recipe) -> None:
+    app = recipe.start()
+    recipe["limit"].limiter.charge("a", 997)
     assert [passed(app, lines=[("x-api-key", key)]) for key in (b"a", b"b")] == [3, 8]
     assert call(app, lines=[("x-api-key", b"a")], peer="192.0.2.2").status == 429
     assert call(app).status == 403
 
 
-def test_one_total(site: Site) -> None:
-    app = site.serve("each_client", "all_clients")
-    assert [passed(app, **via_proxy(f"203.0.113.{number}")) for number in range(5)] == [3, 3, 3, 1, 0]
-    assert site.page["each_client"].limiter.remaining("203.0.113.4") == 3
+@paste("Count by address and user together")
+def test_address_and_user_together(recipe: Recipe) -> None:
+    app = recipe.start()
+    for peer in ("192.0.2.1", "192.0.2.2"):
+        assert [passed(app, times=21, peer=peer, lines=lines) for lines in ([], INVENTED, ADA)] == [20, 0, 20]
+    without_guest = recipe.start(('"guest"', "None"))
+    assert [passed(without_guest, times=21, lines=lines) for lines in ([], ADA)] == [21, 20]
 
 
-def test_an_allowlist(site: Site) -> None:
-    app = site.serve("visitors")
+@paste("Limit all clients together")
+def test_one_total(recipe: Recipe) -> None:
+    app = recipe.start()
+    assert [passed(app, "/export", "POST", peer=f"192.0.2.{number}") for number in range(5)] == [3, 3, 3, 1, 0]
+    assert recipe["per_client"].limiter.remaining("192.0.2.4") == 3
+
+
+@paste("Hash the addresses")
+def test_hashed_addresses(recipe: Recipe) -> None:
+    app = recipe.start()
+    chains = ["203.0.113.1", "192.0.2.9, 203.0.113.1", "2001:db8:1:2::1", "2001:db8:1:2::2", "2001:db8:1:3::1"]
+    assert [passed(app, **via_proxy(chain)) for chain in chains] == [5, 0, 5, 0, 5]
+    assert passed(app, peer="203.0.113.1") == 0
+
+
+@paste("Hash the addresses", "FastAPI")
+def test_the_store_holds_only_digests(recipe: Recipe, redis: Redis, client: Client) -> None:
+    def stored_keys(key: str) -> str:
+        name = uuid.uuid4().hex
+        change = ('/minute", key=hashed_ip', f'/366d", key={key}, name={name!r}, store={redis.url!r}')
+        assert [passed(recipe.start(change), peer="203.0.113.1") for _ in range(2)] == [5, 0]
+        return repr(client.keys(f"*{name}*"))
+
+    assert "203.0.113.1" in stored_keys("client_ip")
+    hashed = stored_keys("hashed_ip")
+    assert "203.0.113.1" not in hashed
+    assert hmac.new(recipe["SECRET"], b"203.0.113.1", "sha256").hexdigest() in hashed
+
+
+@paste("Exempt some addresses")
+def test_an_allowlist(recipe: Recipe) -> None:
+    app = recipe.start()
     for chain in ("203.0.113.7", "2001:db8:1:2::7"):
         assert passed(app, times=21, **via_proxy(chain)) == 21
     for chain in ("203.0.113.7, 198.51.100.1", "2001:db8:2::7", "nonsense"):
         assert passed(app, times=21, **via_proxy(chain)) == 20
+    assert passed(app, times=21, **via_proxy("203.0.113.7", peer="192.0.2.1")) == 20
     assert passed(app, times=21, peer=None) == 20
 
 
-def test_a_limit_that_changes_at_runtime_keeps_its_counts(site: Site) -> None:
-    app = site.serve("dynamic")
+@paste("Deny some addresses")
+def test_a_denylist(recipe: Recipe) -> None:
+    app = recipe.start(more=OTHER_ROUTES)
+    for address in ("198.51.100.7", "::ffff:198.51.100.7", "64:ff9b::198.51.100.7", "2001:db8:bad:1::7"):
+        forged = [via_proxy(f"192.0.2.1, {address}"), via_proxy("192.0.2.1", peer=address)]
+        for client in [{"peer": address}, via_proxy(address), *forged]:
+            assert [call(app, url, **client).status for url in ("/", "/own")] == [429, 429]
+    assert "retry-after" not in dict(call(app, peer="198.51.100.7").headers)
+    assert call(app, "/health", peer="198.51.100.7").status == 200
+    for client in ({"peer": "198.51.101.7"}, {"peer": None}, via_proxy("198.51.100.7, 2001:db8:1::7")):
+        assert passed(app, **client) == 8
+
+
+def with_bans(recipe: Recipe, *changes: Change) -> Any:
+    line = "app.add_middleware(RateLimitMiddleware, limit=bans)"
+    own_line = {
+        "FastAPI": line,
+        "Flask": inline("bans.init_app").replace("(app)", "(flask_app)"),
+        "Django": inline("deny_banned ="),
+    }
+    return recipe.start((line, own_line[recipe.framework]), *changes, more=OTHER_ROUTES, middleware="deny_banned")
+
+
+@paste("Ban a client")
+def test_a_ban_covers_a_route_with_its_own_limit(recipe: Recipe) -> None:
+    app = with_bans(recipe)
+    for url in ("/", "/own"):
+        denied = call(app, url, peer=BANNED)
+        assert (denied.status, dict(denied.headers)["retry-after"]) == (429, "3600")
+    assert dict(call(app, peer="192.0.2.2").headers)["ratelimit-policy"] == '"default";q=5;w=60'
+    assert [passed(app, url) for url in ("/", "/own")] == [5, 7]
+    eval(inline("banned.reset"), recipe.names)
+    assert [passed(app, url, peer=BANNED) for url in ("/", "/own")] == [5, 7]
+
+
+@paste("Ban a client")
+def test_a_ban_ends_and_takes_one_key(recipe: Recipe) -> None:
+    app = with_bans(recipe)
+    for network in (json.loads(inline('"2001:db8:1:2::/64"')), "192.0.2.0/24"):
+        recipe["banned"].block(network, seconds=3600)
+    recipe.clock.advance(3_599_000)
+    assert [call(app, peer=peer).status for peer in (BANNED, "2001:db8:1:2::7", "192.0.2.1")] == [429, 429, 200]
+    recipe.clock.advance(1000)
+    assert call(app, peer=BANNED).status == 200
+
+
+@paste("Ban a client")
+def test_a_block_in_the_limit_of_the_application_is_no_ban(recipe: Recipe) -> None:
+    app = with_bans(recipe, ("banned.block", "limit.limiter.block"))
+    assert [call(app, url, peer=BANNED).status for url in ("/", "/own")] == [429, 200]
+
+
+@paste("Ban a client")
+@pytest.mark.parametrize("counts_preflights", [False, True])
+def test_what_escapes_a_ban(recipe: Recipe, counts_preflights: bool) -> None:
+    app = with_bans(recipe, ('fields="off"', f'fields="off", count_preflight={counts_preflights}'))
+    urls = ["/", "/own", "/health", "/unknown", "/static/site.css", "/openapi.json"]
+    escaped = [url for url in urls if call(app, url, peer=BANNED).status != 429]
+    assert escaped == ([] if recipe.framework == "Django" else ["/health"])
+    assert call(app, "/", "DELETE", peer=BANNED).status == 429
+    assert (call(app, "/", "OPTIONS", peer=BANNED, lines=PREFLIGHT).status == 429) == counts_preflights
+
+
+@paste("Ban a client")
+def test_workers_share_their_bans(recipe: Recipe, own_redis: Redis) -> None:
+    imports, banned = f"import shared\nREDIS_URL = {own_redis.url!r}", inline('shared("1000000/second"')
+    changes = [("import Limiter", imports), ('Limiter("1000000/second")', banned), ("banned.block", "# banned.block")]
+    app = with_bans(recipe, *changes)
+    # In another process, because limiters of one process share what they remember of the store.
+    said(f"from ratelimit {imports}\nfor key in ({BANNED!r}, '192.0.2.7'): {banned}.block(key, seconds=3600)")
+    assert [call(app, "/own", peer=peer).status for peer in (BANNED, "192.0.2.1")] == [429, 200]
+    own_redis.kill()
+    # The worker has seen only the first of these bans.
+    assert [call(app, "/own", peer=peer).status for peer in (BANNED, "192.0.2.7")] == [429, 200]
+
+
+def with_retries(recipe: Recipe, *changes: Change) -> Any:
+    status = ("status_code=429", inline("status=429"))
+    own_lines = {
+        "FastAPI": [],
+        "Flask": [
+            ("Request, Response", "Request\nfrom flask import Response"),
+            status,
+            ("await attempts.a", "attempts."),
+        ],
+        "Django": [("Request, Response", "Request\nfrom django.http import HttpResponse as Response"), status],
+    }
+    return recipe.start(*own_lines[recipe.framework], *changes)
+
+
+@paste("Make retries count")
+def test_a_client_that_keeps_retrying_stays_locked_out(recipe: Recipe) -> None:
+    app = with_retries(recipe)
+    statuses = []
+    for _ in range(30):
+        statuses.append(call(app).status)
+        recipe.clock.advance(10_000)
+    assert statuses == [200] * 5 + [429] * 25
+    assert passed(app, times=200) == 0
+    waits = [value for name, value in call(app).headers if name == "retry-after"]
+    assert (waits, call(app, peer="192.0.2.2").status) == (["60"], 200)
+    recipe.clock.advance(60_000)
+    assert passed(app) == 5
+
+
+@paste("Make retries count", "FastAPI")
+def test_the_default_retry_after_would_keep_a_client_locked_out(recipe: Recipe) -> None:
+    app = with_retries(recipe, (', headers={"retry-after": "60"}', ""))
+    for _ in range(5):
+        assert call(app).status == 200
+        recipe.clock.advance(10_000)
+    for _ in range(30):
+        denied = call(app)
+        assert denied.status == 429
+        recipe.clock.advance(1000 * int(dict(denied.headers)["retry-after"]))
+
+
+@paste("Make retries count", "FastAPI")
+def test_a_bucket_would_keep_the_debt(recipe: Recipe) -> None:
+    app = with_retries(recipe, ("sliding 5", "bucket 5"))
+    assert passed(app, times=105) == 5
+    assert recipe["attempts"].peek("192.0.2.1").retry_after > 20 * 60
+
+
+@paste("Change a limit at runtime")
+def test_a_limit_that_changes_at_runtime_keeps_its_counts(recipe: Recipe) -> None:
+    app = recipe.start()
     assert passed(app, times=6) == 6
-    site.page["flags"]["search"] = 5
+    recipe["flags"]["search"] = 5
     assert call(app).status == 429
 
 
-def test_a_custom_body(site: Site) -> None:
-    app = site.serve("polite")
+@paste("Custom responses")
+def test_a_custom_body(recipe: Recipe) -> None:
+    app = recipe.start()
     assert passed(app) == 5
     denied = call(app)
-    assert (json.loads(denied.body), dict(denied.headers)["retry-after"]) == ({"wait": 60.0}, "60")
+    assert (json.loads(denied.body), dict(denied.headers)["retry-after"]) == (json.loads(inline('{"wait"')), "60")
 
 
-def test_a_custom_status(page: Page) -> None:
-    limit = RateLimit("sliding 3/day", on_denied=lambda _, __: page.inline("JSONResponse(", JSONResponse=JSONResponse))
+@paste("Custom responses", "FastAPI")
+def test_a_custom_status(recipe: Recipe) -> None:
+    response = eval(inline("JSONResponse("), {"JSONResponse": JSONResponse})
+    limit = RateLimit("sliding 3/day", on_denied=lambda _, __: response)
     limit.limiter.charge("192.0.2.1", 3)
     denied = call(limit.asgi(PlainTextResponse()))
     assert (denied.status, json.loads(denied.body)) == (402, {"error": "upgrade"})
@@ -121,94 +308,137 @@ def test_a_custom_status(page: Page) -> None:
     assert expected <= set(denied.headers)
 
 
+OPENAPI = "Document the 429 in OpenAPI"
+
+
+def responses_of(app: Any, url: str) -> Any:
+    return json.loads(call(app, "/openapi.json", peer="192.0.2.2").body)["paths"][url]["get"]["responses"]
+
+
+@paste(OPENAPI, "FastAPI")
+def test_the_schema_describes_the_denial(recipe: Recipe) -> None:
+    app = recipe.start()
+    documented = responses_of(app, "/")["429"]
+    assert passed(app) == 5
+    headers = dict(call(app).headers)
+    assert list(documented["content"]) == [headers["content-type"]]
+    assert [headers[name.lower()] for name in documented["headers"]] == ["60"]
+
+
+@paste(OPENAPI, "FastAPI")
+def test_only_the_limit_of_a_route_documents_itself(recipe: Recipe) -> None:
+    more = f"from ratelimit.web import RateLimit{OTHER_ROUTES}"
+    app = recipe.start(("app.router.responses[429]", "unused"), more=more)
+    assert ["429" in responses_of(app, url) for url in ("/", "/own")] == [False, True]
+
+
+def lines_in(caplog: pytest.LogCaptureFixture) -> list[str]:
+    return [record.getMessage() for record in caplog.records if record.name in ("shop", "ratelimit")]
+
+
+@paste("Log denials")
 @pytest.mark.parametrize("is_in_group", [False, True])
-def test_logging_denials(site: Site, caplog: pytest.LogCaptureFixture, is_in_group: bool) -> None:
-    if is_in_group:
-        group: Limits = site.page.inline("Limits(on_denied")
-        site.page["logged"] = group.limit("sliding 5/minute", name=uuid.uuid4().hex, key=site.page["client_ip"])
-    app = site.serve("logged")
-    assert passed(app, times=5, **via_proxy("203.0.113.9")) == 5
+def test_logging_denials(recipe: Recipe, caplog: pytest.LogCaptureFixture, is_in_group: bool) -> None:
+    in_group = [
+        ("RateLimit, by_ip", "Limits, by_ip"),
+        (", on_denied=log_denial", ', name="site"'),
+        ("RateLimit(", f"{inline('Limits(on_denied')}.limit("),
+    ]
+    app = recipe.start(*in_group) if is_in_group else recipe.start()
+    assert passed(app, times=5, peer="203.0.113.9") == 5
     caplog.clear()
-    denied = call(app, **via_proxy("203.0.113.9"))
+    denied = call(app, peer="203.0.113.9")
     assert (denied.status, json.loads(denied.body)["status"]) == (429, 429)
-    lines = [record.getMessage() for record in caplog.records if record.name in ("shop", "ratelimit")]
-    assert lines == [site.page.inline("denied 203", "{!r}")]
+    assert lines_in(caplog) == [inline("denied 203")]
 
 
-def test_one_notification_for_each_client(site: Site, caplog: pytest.LogCaptureFixture) -> None:
-    app = site.serve("notified")
-    assert [passed(app, **via_proxy(address)) for address in ("203.0.113.1", "203.0.113.2")] == [5, 5]
+@paste("Log denials")
+def test_one_notification_for_each_client(recipe: Recipe, caplog: pytest.LogCaptureFixture) -> None:
+    only_once = ("log.warning", f"if {inline('notices.allow')}: log.warning")
+    app = recipe.start(only_once, more=f"from ratelimit import Limiter\n{inline('notices =')}\n")
+    assert [passed(app, peer=peer) for peer in ("203.0.113.1", "203.0.113.2")] == [5, 5]
     assert [record.name for record in caplog.records].count("shop") == 2
 
 
-def test_the_remaining_requests(site: Site) -> None:
-    app = site.serve("per_address", "polite", handler=site.page["remaining"])
-    assert call(app).body == b"4"
+@paste("Read the remaining requests in a handler")
+def test_the_remaining_requests(recipe: Recipe) -> None:
+    app = recipe.start()
+    assert json.loads(call(app, "/quota").body) == json.loads(inline('{"remaining"'))
     with limits_off():
-        assert call(app).body == b"None"
+        assert json.loads(call(app, "/quota").body) == {"remaining": None}
 
 
-def test_no_remaining_requests_are_shown_while_the_store_is_down(site: Site) -> None:
-    def fail(*_: object) -> int:
-        raise ConnectionError
-
-    site.page["open"] = RateLimit("5/day", name="open", store=fail)
-    answer = call(site.serve("open", handler=site.page["remaining"]))
-    assert (answer.status, answer.body) == (200, b"None")
+@paste("Read the remaining requests in a handler")
+def test_no_remaining_requests_are_shown_while_the_store_is_down(recipe: Recipe) -> None:
+    answer = call(recipe.start(('"sliding 5/minute"', '"5/day", name="open", store=lambda *_: 1 // 0')), "/quota")
+    assert (answer.status, json.loads(answer.body)) == (200, {"remaining": None})
 
 
-def test_a_reset_in_the_handler_forgives_one_user(site: Site) -> None:
-    site.page["codes"].clear()
-    codes = iter(["0"] * 5 + ["314159"] + ["0"] * 3)
-    app = site.serve("attempts", handler=lambda request: site.page["confirm"](request, next(codes)))
-    assert [passed(app, **via_proxy("203.0.113.1", user)) for user in (43, 42, 43)] == [3, 6, 0]
-    assert site.page["codes"].usage(43)[0].used == 3
+@paste("Degrade instead of denying")
+def test_a_soft_limit(recipe: Recipe) -> None:
+    app = recipe.start()
+    answers = [call(app, "/news") for _ in range(4)]
+    assert [(each.status, each.body) for each in answers] == [(200, b'"fresh"')] * 3 + [(200, b'"cached"')]
 
 
-def test_a_reset_from_elsewhere(site: Site) -> None:
-    app = site.serve("attempts")
-    for _ in range(2):
-        site.page["unblock"](42)
-        assert passed(app, **via_proxy("203.0.113.1", user=42)) == 3
+DELAY = "Delay requests instead of denying"
 
 
-def test_settling(site: Site) -> None:
-    tokens = site.page["tokens"]
-    app = site.serve("tokens", handler=site.page["complete"])
-    assert ";a=9000;" in dict(call(app).headers)["ratelimit"]
-    assert (tokens.limiter.remaining("192.0.2.1"), passed(app)) == (7000, 3)
-    call(site.serve("tokens", handler=lambda request: tokens.settle(request, 3)), peer="192.0.2.2")
-    assert tokens.limiter.remaining("192.0.2.2") == 9997
+@paste(DELAY, "FastAPI", "Django")
+def test_requests_wait_for_their_turn(recipe: Recipe, monkeypatch: pytest.MonkeyPatch) -> None:
+    app = recipe.start()
+    pace, keys = recipe["pace"], []
 
+    def aconsume(key: str, timeout: float) -> Any:
+        keys.append(key)
+        return pace.aconsume(key, timeout=timeout)
 
-def test_a_soft_limit(site: Site) -> None:
-    app = site.serve("soft", handler=site.page["news"])
-    assert [call(app).body for _ in range(4)] == [b"fresh"] * 3 + [b"cached"]
-
-
-def test_requests_wait_for_their_turn(page: Page) -> None:
-    clock = ratelimit.ManualClock()
-    page["pace"] = ratelimit.Limiter(page["pace"].policies, clock=clock)
-    request = Request({"type": "http", "client": ("192.0.2.1", 1), "headers": []})
+    monkeypatch.setitem(recipe.names, "pace", SimpleNamespace(aconsume=aconsume))
 
     async def send() -> None:
-        turns = [asyncio.create_task(page["wait_for_turn"](request)) for _ in range(7)]
-        for started in (5, 6, 7):
-            await asyncio.gather(*turns[:started])
-            assert not any(turn.done() for turn in turns[started:])
-            clock.advance(1000)
+        async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://test") as client:
+            turns = []
+            for _ in range(7):
+                turns.append(asyncio.create_task(client.get("/search")))
+                await eventually(lambda: len(keys) == len(turns))
+            for started in (5, 6, 7):
+                assert all(response.status_code == 200 for response in await asyncio.gather(*turns[:started]))
+                assert not any(turn.done() for turn in turns[started:])
+                recipe.clock.advance(1000)
 
     asyncio.run(send())
 
 
-def test_a_request_that_would_wait_too_long_is_denied(page: Page) -> None:
-    async def view(request: Request) -> None:
-        await page["wait_for_turn"](request)
+@paste(DELAY, "FastAPI", "Django")
+def test_a_request_that_would_wait_too_long_is_denied(recipe: Recipe) -> None:
+    app = recipe.start()
+    recipe["pace"].block("192.0.2.1", seconds=11)
+    assert [call(app, "/search", peer=peer).status for peer in ("192.0.2.1", "192.0.2.2")] == [429, 200]
+    assert passed(app, times=101, peer="192.0.2.3") == 100
 
-    app = FastAPI()
-    app.add_middleware(RateLimitMiddleware)
-    app.get("/")(view)
-    page["pace"].block("192.0.2.1", seconds=11)
-    assert [call(app, peer=peer).status for peer in ("192.0.2.1", "192.0.2.2")] == [429, 200]
-    with django_site("asgi", [path("", view)]) as site:
-        assert call(site).status == 429
+
+@paste("Settle the true cost")
+def test_settling(recipe: Recipe) -> None:
+    app = recipe.start()
+    assert ";a=9000;" in dict(call(app, "/chat", "POST").headers)["ratelimit"]
+    assert (recipe["tokens"].limiter.remaining("192.0.2.1"), passed(app, "/chat", "POST")) == (7000, 3)
+    for change, left in [(("3000", "3"), 9997), (("tokens.settle(request, used)", inline("tokens.refund")), 10_000)]:
+        call(recipe.start(change), "/chat", "POST")
+        assert recipe["tokens"].limiter.remaining("192.0.2.1") == left
+
+
+@paste("Reset a client")
+def test_a_reset_in_the_handler_forgives_one_user(recipe: Recipe) -> None:
+    app = recipe.start()
+    recipe["codes"].charge(43, 3)
+    codes = ["0", "0", "314159", "0", "0", "0", "314159"]
+    assert [call(app, f"/verify/{code}", "POST", lines=ADA).status for code in codes] == [200] * 6 + [429]
+    assert (recipe["codes"].remaining(43), call(app, "/verify/0", "POST", lines=INVENTED).status) == (0, 403)
+
+
+@paste("Reset a client")
+def test_a_reset_from_elsewhere(recipe: Recipe) -> None:
+    app = recipe.start()
+    for _ in range(2):
+        assert passed(app, "/verify/0", "POST", lines=ADA) == 3
+        eval(inline("codes.reset"), recipe.names)

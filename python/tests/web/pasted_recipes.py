@@ -1,0 +1,191 @@
+"""Pastes one recipe into the quick start's application, and ports it to Flask or Django with the page's own lines."""
+
+import json
+import re
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from types import ModuleType
+from typing import Any
+
+import flask
+import pytest
+from django.http import HttpResponse
+from django.urls import path
+from extract_python import BLOCK, RECIPE_PAGES, pasted
+from interfaces import django_site
+from test_recipes import ROOT
+
+import ratelimit
+from ratelimit.testing import use_clock
+from ratelimit.web import RateLimit
+
+FRAMEWORKS = ("FastAPI", "Flask", "Django")
+PAGES = {page: (ROOT / page).read_text("utf-8") for page in RECIPE_PAGES}
+PROSE = re.sub(r"(?ms)^```.*?^```$", "", "".join(PAGES.values()))
+Change = tuple[str, str]
+
+
+def recipes_of(page: str) -> dict[str, str]:
+    """Returns the Python block of each section that has one, by title."""
+    recipes = {}
+    for section in re.split(r"(?m)^##+ ", PAGES[page]):
+        title = section.partition("\n")[0]
+        for block in BLOCK.findall(section):
+            assert title not in recipes, f"{title} must have one Python block"
+            recipes[title] = block
+    return recipes
+
+
+RECIPES = {title: block for page in PAGES for title, block in recipes_of(page).items()}
+tested: set[str] = set()
+
+
+def inline(start: str) -> str:
+    """Returns the code in a sentence or a table that begins so."""
+    [code] = set(re.findall(f"`({re.escape(start)}[^`]*)`", PROSE))
+    return code
+
+
+def view_of(handler: Callable[..., Any], request: Any, arguments: dict[str, str]) -> Any:
+    """Calls a handler as FastAPI does, with the request if it asks for it."""
+    if "request" in handler.__annotations__:
+        return handler(request, **arguments)
+    return handler(**arguments)
+
+
+class Port:
+    """Stands in for FastAPI's `app`, and records what a recipe attaches to it."""
+
+    def __init__(self) -> None:
+        self.limit: RateLimit | None = None
+        self.routes: list[tuple[str, str, list[Any], Callable[..., Any]]] = []
+
+    def add_middleware(self, _: object, limit: RateLimit | None = None) -> None:
+        assert self.limit is None, "the table at the top of the page attaches only one limit"
+        self.limit = limit
+
+    def route(self, method: str, url: str, dependencies: Any) -> Any:
+        url = url.replace("{", "<").replace("}", ">")
+        return lambda handler: self.routes.append((method, url, list(dependencies), handler))
+
+    def get(self, url: str, dependencies: Any = ()) -> Any:
+        return self.route("GET", url, dependencies)
+
+    def post(self, url: str, dependencies: Any = ()) -> Any:
+        return self.route("POST", url, dependencies)
+
+
+class Recipe:
+    """One recipe in one framework. Each `start` runs it anew, like another worker."""
+
+    def __init__(self, title: str, framework: str, stack: ExitStack) -> None:
+        self.title, self.framework, self._stack = title, framework, stack
+        self.clock = ratelimit.ManualClock()
+        self.names: dict[str, Any] = {}
+        stack.enter_context(use_clock(self.clock))
+
+    def __getitem__(self, name: str) -> Any:
+        return self.names[name]
+
+    def start(self, *changes: Change, more: str = "", middleware: str = "") -> Any:
+        """Returns the application after these replacements, with `more` code, and in Django one more `middleware`."""
+        code = RECIPES[self.title] + more
+        for old, new in changes:
+            assert old in code, old
+            code = code.replace(old, new)
+        program = pasted(code)
+        module = ModuleType("pasted_main")
+        self.names = vars(module)
+        if self.framework == "FastAPI":
+            exec(program, self.names)
+            return self["app"]
+
+        port = Port()
+        self.names.update(port=port, g=flask.g, flask_app=flask.Flask("shop"))
+        program = program.replace("app = FastAPI()", "app = port").replace(".fastapi()", "")
+        is_async = "await " in program
+        if not is_async:
+            program = program.replace("async def ", "def ")
+        exec(program, self.names)
+        if self.framework == "Flask":
+            return self._flask(port, self["flask_app"])
+        sys.modules[module.__name__] = module
+        self._stack.callback(sys.modules.pop, module.__name__, None)
+        return self._django(port, is_async, [f"{module.__name__}.{middleware}"] if middleware else [])
+
+    def _flask(self, port: Port, app: flask.Flask) -> flask.Flask:
+        if port.limit is not None:
+            exec(inline("limit.init_app"), {"limit": port.limit, "app": app})
+        for method, url, dependencies, handler in port.routes:
+
+            def view(handler: Any = handler, **arguments: str) -> str:
+                return json.dumps(view_of(handler, flask.request, arguments))
+
+            vars(view).update(vars(handler))  # The mark of `@exempt`.
+            for dependency in reversed(dependencies):
+                if isinstance(dependency, RateLimit):
+                    view = eval(inline("@limit.flask")[1:], {"limit": dependency})(view)
+                else:
+                    app.before_request(lambda hook=dependency.dependency: hook(flask.request))
+            app.add_url_rule(url, url, view, methods=[method])
+        return app
+
+    def _django(self, port: Port, is_async: bool, middleware: list[str]) -> Any:
+        settings: dict[str, Any] = {}
+        if port.limit is not None:
+            exec(inline("RATELIMIT ="), {"limit": port.limit}, settings)
+        urls = []
+        for _, url, dependencies, handler in port.routes:
+            view = django_view(handler, is_async)
+            for dependency in reversed(dependencies):
+                if isinstance(dependency, RateLimit):
+                    view = eval(inline("@limit.django")[1:], {"limit": dependency})(view)
+                else:
+                    view = after(dependency.dependency, view)
+            urls.append(path(url.removeprefix("/"), view))
+        settings["MIDDLEWARE"] = [
+            *middleware,
+            "django.contrib.sessions.middleware.SessionMiddleware",
+            "django.contrib.auth.middleware.AuthenticationMiddleware",
+            "ratelimit.web.django.RateLimitMiddleware",
+        ]
+        return self._stack.enter_context(django_site("asgi" if is_async else "wsgi", urls, **settings))
+
+
+def django_view(handler: Callable[..., Any], is_async: bool) -> Any:
+    def view(request: Any, **arguments: str) -> HttpResponse:
+        return HttpResponse(json.dumps(view_of(handler, request, arguments)))
+
+    async def async_view(request: Any, **arguments: str) -> HttpResponse:
+        return HttpResponse(json.dumps(await view_of(handler, request, arguments)))
+
+    chosen = async_view if is_async else view
+    vars(chosen).update(vars(handler))  # The mark of `@exempt`.
+    return chosen
+
+
+def after(hook: Callable[[Any], None], view: Any) -> Any:
+    def hooked(request: Any, **arguments: str) -> Any:
+        hook(request)
+        return view(request, **arguments)
+
+    return hooked
+
+
+@pytest.fixture
+def recipe(request: pytest.FixtureRequest) -> Iterator[Recipe]:
+    with ExitStack() as stack:
+        yield Recipe(*request.param, stack)
+
+
+def paste(title: str, *frameworks: str) -> pytest.MarkDecorator:
+    """Runs a test with this section's `recipe` in each of these frameworks, by default in all."""
+    tested.add(title)
+    frameworks = frameworks or FRAMEWORKS
+    return pytest.mark.parametrize("recipe", [(title, each) for each in frameworks], indirect=True, ids=frameworks)
+
+
+def via_proxy(forwarded_for: str, peer: str = "10.0.0.1") -> Any:
+    """Returns the arguments of a request that arrives through a proxy."""
+    return {"peer": peer, "lines": [("x-forwarded-for", forwarded_for.encode())]}
