@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 from conftest import PATIENCE_S
 from django.conf import settings
+from extract_python import RECIPE_PAGES
 
 import ratelimit
 from ratelimit import _ratelimit
@@ -71,6 +72,7 @@ ROOT = SOURCES.parents[1]
 PAGES = {
     page: program
     for page in subprocess.run(LISTED, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
+    if page not in RECIPE_PAGES  # tests/web pastes their blocks one by one.
     if (ROOT / page).exists() and (program := "\n".join(FENCE.findall((ROOT / page).read_text(encoding="utf-8"))))
 }
 
