@@ -146,7 +146,9 @@ def api_files(config: MkDocsConfig) -> Iterator[File]:
     yield File.generated(config, "api/rust.md", content=content)
     for file in PLAYGROUND.glob("*"):
         if file.name == "index.html":
-            content = re.sub(r'<p id="manual">.*</p>', PLAYGROUND_LINKS, file.read_text())
+            content, count = re.subn(r'<p id="manual">.*</p>', PLAYGROUND_LINKS, file.read_text())
+            if count != 1:
+                log.warning("the playground has no paragraph for its links to the manual")
             yield File.generated(config, "playground/index.html", content=content)
         else:
             yield File.generated(config, f"playground/{file.name}", abs_src_path=str(file))

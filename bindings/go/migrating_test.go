@@ -14,22 +14,22 @@ const key = "ada"
 
 var stillClock = ratelimit.Clock(func() time.Time { return time.UnixMilli(0) })
 
-func assert(t *testing.T, holds bool) {
+func assert(t *testing.T, holds bool, got ...any) {
 	t.Helper()
 	if !holds {
-		t.Fatal("the page says otherwise")
+		t.Fatalf("the page says otherwise; got %+v", got)
 	}
 }
 
 func TestTheBucketsForXTimeRate(t *testing.T) {
 	limiter, err := ratelimit.New("bucket 30 + 10/second")
-	assert(t, err == nil)
+	assert(t, err == nil, err)
 	const burst, period = 30, 100 * time.Millisecond
 	computed, err := ratelimit.NewFromPolicies([]ratelimit.Policy{ratelimit.TokenBucket(burst, 1, period)})
-	assert(t, err == nil)
+	assert(t, err == nil, err)
 	for _, each := range []*ratelimit.Limiter{limiter, computed} {
 		decision, err := each.CheckCost(key, burst)
-		assert(t, err == nil && decision.Allowed() && decision.Remaining == 0 && decision.ResetAfter() == period)
+		assert(t, err == nil && decision.Allowed() && decision.Remaining == 0 && decision.ResetAfter() == period, decision, err)
 	}
 }
 
@@ -39,16 +39,16 @@ func TestTheCallsForXTimeRate(t *testing.T) {
 	assert(t, limiter.Allow(key) && limiter.Wait(ctx, key) == nil)
 	const n = 28
 	decision, err := limiter.CheckCost(key, n)
-	assert(t, err == nil && decision.Allowed() && limiter.Remaining(key) == 0)
+	assert(t, err == nil && decision.Allowed() && limiter.Remaining(key) == 0, decision, err)
 
 	// A second reservation would have to wait twice as long.
 	for i := 0; i < 2; i++ {
-		assert(t, limiter.Check(key).RetryAfter() == 100*time.Millisecond)
+		assert(t, limiter.Check(key).RetryAfter() == 100*time.Millisecond, limiter.Check(key))
 	}
-	assert(t, limiter.Refund(key, decision) == n && limiter.Remaining(key) == n)
+	assert(t, limiter.Refund(key, decision) == n && limiter.Remaining(key) == n, limiter.Remaining(key))
 
 	view, err := limiter.WithLimits("bucket 60 + 20/second")
-	assert(t, err == nil && view.Remaining(key) == 58)
+	assert(t, err == nil && view.Remaining(key) == 58, err)
 	_, err = limiter.WithLimits("bucket 30 + 5/second")
 	assert(t, err != nil)
 }
@@ -65,5 +65,5 @@ func TestAReadOfNoBytesIsFree(t *testing.T) {
 	limiter := ratelimit.MustNew("bucket 1000/second", stillClock)
 	assert(t, errors.Is(limiter.WaitN(ctx, "all", 0), ratelimit.ErrOutOfRange))
 	assert(t, waitForBytes(ctx, limiter, 0) == nil && waitForBytes(ctx, limiter, 400) == nil)
-	assert(t, limiter.Remaining("all") == 600)
+	assert(t, limiter.Remaining("all") == 600, limiter.Remaining("all"))
 }

@@ -137,8 +137,8 @@ class SharedLimiter(Handle):
     def check_many(self, keys: Iterable[Key], cost: int = 1) -> Decisions:
         """Checks several keys in order.
 
-        With Redis, PostgreSQL or a cluster the checks are pipelined, unless the limit has a lockout. `deadline_ms`
-        applies to each key, so a long list can take longer than that.
+        With the built-in Redis client, PostgreSQL or a cluster, the checks are pipelined unless the limit has a
+        lockout. `deadline_ms` applies to each key, so a long list can take longer than that.
 
         Args:
             keys: Any iterable of keys. A key that appears twice is checked twice.

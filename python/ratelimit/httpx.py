@@ -2,7 +2,8 @@
 
 Install the client library with `pip install "ratelimit-rs[httpx]"`, unless your SDK already brings one of the two.
 
-If both are installed, the transports derive only from httpx2's classes. Test them with `isinstance`, not `issubclass`.
+If both are installed, the transports derive only from httpx2's classes. To check whether one is an httpx transport,
+use `isinstance`, not `issubclass`.
 """
 
 from collections.abc import Callable
@@ -67,8 +68,8 @@ class PacedTransport(_SyncBase):
             hour.
         transport: The transport that sends the requests, and is closed with this one. Set `verify`, `proxy`, `http2`
             and `limits` there, not on the client. The default has the proxies of the environment, TCP keepalive, and
-            no connection limit. Give yours none either: httpx's own stops at 100 connections, and further requests then
-            queue after they have their permits.
+            no connection limit. Remove that limit from your own transport too: by default httpx stops at 100
+            connections, and further requests then queue after they have their permits.
 
     Examples:
         >>> import httpx
@@ -143,8 +144,8 @@ class AsyncPacedTransport(_AsyncBase):
             hour.
         transport: The transport that sends the requests, and is closed with this one. Set `verify`, `proxy`, `http2`
             and `limits` there, not on the client. The default has the proxies of the environment, TCP keepalive, and
-            no connection limit. Give yours none either: httpx's own stops at 100 connections, and further requests then
-            queue after they have their permits.
+            no connection limit. Remove that limit from your own transport too: by default httpx stops at 100
+            connections, and further requests then queue after they have their permits.
 
     Examples:
         >>> import httpx

@@ -53,7 +53,7 @@ const koa: Platform<Context, undefined> = {
  * request still reaches your handler. It holds its place in a concurrency limit until the handler returns. If the
  * response ends with an error status, such as a timeout's 503, or ends during the check, the handler does not run.
  *
- * To acknowledge a webhook, therefore end the response yourself: `ctx.status = 202; ctx.res.end(); await next()`. With
+ * To acknowledge a webhook, end the response yourself: `ctx.status = 202; ctx.res.end(); await next()`. With
  * `void next()`, Koa would end it during an asynchronous check.
  *
  * @param given - The limit, such as `"100/minute"` or a limiter, followed by options. Alternatively, one options

@@ -15,6 +15,7 @@ import { Limiter, ManualClock } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit } from "ratelimit-rs/fastify";
 import { pagesOf } from "../support/pages.mjs";
+import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { startFront } from "../support/redis-front.mjs";
 import { served, statuses } from "../support/servers.mjs";
@@ -204,7 +205,10 @@ section("Coming from bottleneck", BOTH, async (load) => {
 
 section("Coming from p-throttle or p-queue", ONLY_AFTER, async (load) => {
   globalThis.pageClock = new ManualClock(500);
-  const withClock = (code) => code.replace('ms")', 'ms", { clock: pageClock })');
+  function withClock(code) {
+    assert.ok(code.includes('ms")'));
+    return code.replace('ms")', 'ms", { clock: pageClock })');
+  }
   const [throttled, limiter] = await load("[throttled, limiter]", withClock);
   const started = [];
   const jobs = [1, 2, 3].map((number) => throttled(() => started.push(number)));
@@ -240,7 +244,10 @@ test("the table for p-queue", async () => {
   const calls = Array.from({ length: 6 }, () => add());
   const stop = new AbortController();
   const aborted = add(stop.signal);
-  while (started < 5) await sleep(5);
+  await until(
+    () => started,
+    (count) => count >= 5,
+  );
   stop.abort();
   await assert.rejects(aborted, { name: "AbortError" });
   assert.deepEqual([started, await pending()], [5, 5]);

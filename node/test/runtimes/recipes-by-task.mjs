@@ -1,5 +1,6 @@
 // The checks for the recipes, with their variants for each framework, and for attaching a limit in unusual ways.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { createHmac } from "node:crypto";
 import { get } from "node:http";
 import { HttpException } from "@nestjs/common";
@@ -170,7 +171,9 @@ export const PASTED = {
 
     const store = `shared("1000000/second", { name: "bans", store: "${redis.url}", onStoreError: "local" })`;
     const shared = changed(changed(code, "{ Limiter }", "{ shared }"), /new Limiter\(.*?\)/, store);
-    await paste(context, changed(shared, "banned.block", "await banned.block"));
+    // In another process, because limiters of one process share what they remember of the store.
+    const blocks = `import { shared } from "ratelimit-rs";\nawait ${store}.block("${seen.peer}", { ms: 3_600_000 });`;
+    execFileSync(process.execPath, [write(blocks)]);
     await limits(await paste(context, changed(shared, /^banned\.block.*/m, "")), "/", 0);
   },
   async "Make retries count"(context, code, clock) {

@@ -5,6 +5,7 @@ import re
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
@@ -24,6 +25,20 @@ FRAMEWORKS = ("FastAPI", "Flask", "Django")
 PAGES = {page: (ROOT / page).read_text("utf-8") for page in RECIPE_PAGES}
 PROSE = re.sub(r"(?ms)^```.*?^```$", "", "".join(PAGES.values()))
 Change = tuple[str, str]
+OTHER_ROUTES = """
+from ratelimit.web import exempt
+
+own = RateLimit("sliding 7/minute", name="own", override_defaults=True)
+
+@app.get("/own", dependencies=[own.fastapi()])
+async def with_own_limit() -> str:
+    return ""
+
+@app.get("/health")
+@exempt
+async def health() -> str:
+    return ""
+"""
 
 
 def recipes_of(page: str) -> dict[str, str]:
@@ -38,7 +53,12 @@ def recipes_of(page: str) -> dict[str, str]:
 
 
 RECIPES = {title: block for page in PAGES for title, block in recipes_of(page).items()}
-tested: set[str] = set()
+
+
+def untested(page: str, *test_files: str) -> list[str]:
+    """Returns the titles of a page's recipes that none of these files names."""
+    tests = "".join(Path(__file__).with_name(name).read_text("utf-8") for name in test_files)
+    return [title for title in recipes_of(page) if f'"{title}"' not in tests]
 
 
 def inline(start: str) -> str:
@@ -97,6 +117,7 @@ class Recipe:
         program = pasted(code)
         module = ModuleType("pasted_main")
         self.names = vars(module)
+        self.names["ratelimit"] = ratelimit
         if self.framework == "FastAPI":
             exec(program, self.names)
             return self["app"]
@@ -181,7 +202,6 @@ def recipe(request: pytest.FixtureRequest) -> Iterator[Recipe]:
 
 def paste(title: str, *frameworks: str) -> pytest.MarkDecorator:
     """Runs a test with this section's `recipe` in each of these frameworks, by default in all."""
-    tested.add(title)
     frameworks = frameworks or FRAMEWORKS
     return pytest.mark.parametrize("recipe", [(title, each) for each in frameworks], indirect=True, ids=frameworks)
 

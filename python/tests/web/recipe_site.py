@@ -2,14 +2,13 @@
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from types import SimpleNamespace
 from typing import Any
 
 import flask
 import pytest
 from django.http import HttpResponse
 from django.urls import path
-from fastapi import Depends, FastAPI, Request
+from fastapi import FastAPI, Request
 from fastapi.responses import PlainTextResponse
 from interfaces import django_site
 from test_recipes import Page
@@ -20,20 +19,8 @@ Handler = Callable[[Any], object]
 FRAMEWORKS = ("fastapi", "flask", "django")
 
 
-def user_of(request: Any) -> int | None:
-    return int(request.headers.get("x-user", 0)) or None
-
-
-def authenticate_in_django(get_response: Callable[[Any], Any]) -> Callable[[Any], Any]:
-    def middleware(request: Any) -> Any:
-        request.user = SimpleNamespace(pk=user_of(request))
-        return get_response(request)
-
-    return middleware
-
-
 class Site:
-    """Serves a route behind authentication and limits, in one framework."""
+    """Serves a route behind limits, in one framework."""
 
     def __init__(self, framework: str, page: Page, stack: ExitStack) -> None:
         self.framework, self.page, self._stack = framework, page, stack
@@ -43,13 +30,10 @@ class Site:
         return getattr(self, f"_{self.framework}")([self.page[name] for name in names], handler)
 
     def _fastapi(self, limits: list[RateLimit], handler: Handler) -> Any:
-        async def authenticate(request: Request) -> None:
-            request.state.user_id = user_of(request)
-
         app = FastAPI()
         app.add_middleware(RateLimitMiddleware)
 
-        @app.get("/", dependencies=[Depends(authenticate), *(limit.fastapi() for limit in limits)])
+        @app.get("/", dependencies=[limit.fastapi() for limit in limits])
         async def view(request: Request) -> PlainTextResponse:
             return PlainTextResponse(str(handler(request)))
 
@@ -57,7 +41,6 @@ class Site:
 
     def _flask(self, limits: list[RateLimit], handler: Handler) -> Any:
         app = flask.Flask("shop")
-        app.before_request(lambda: setattr(flask.g, "user_id", user_of(flask.request)))
         view: Any = lambda: str(handler(flask.request))  # noqa: E731
         for limit in reversed(limits):
             view = limit.flask(view)
@@ -68,7 +51,7 @@ class Site:
         view: Any = lambda request: HttpResponse(str(handler(request)))  # noqa: E731
         for limit in reversed(limits):
             view = limit.django(view)
-        middleware = [f"{__name__}.authenticate_in_django", "ratelimit.web.django.RateLimitMiddleware"]
+        middleware = ["ratelimit.web.django.RateLimitMiddleware"]
         return self._stack.enter_context(django_site("wsgi", [path("", view)], MIDDLEWARE=middleware))
 
 

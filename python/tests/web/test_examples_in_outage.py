@@ -37,7 +37,7 @@ class Outage:
     def in_place_of(self, code: str) -> Change:
         """Returns the change that gives a recipe such a limiter, which allows one request a day."""
         options = f"name={uuid.uuid4().hex!r}, store={self.url!r}, on_store_error={self.mode!r}"
-        return code, f'__import__("ratelimit").shared("sliding 1/day", {options})'
+        return code, f'ratelimit.shared("sliding 1/day", {options})'
 
     def expected(self, **by_mode: Any) -> Any:
         return by_mode[self.mode]

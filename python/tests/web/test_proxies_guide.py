@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from fastapi.responses import PlainTextResponse
 from interfaces import call, passed
-from pasted_recipes import PAGES, Recipe, inline, paste, recipes_of, tested, via_proxy
+from pasted_recipes import PAGES, Recipe, inline, paste, untested, via_proxy
 from pasted_recipes import recipe as recipe
 
 from ratelimit.web import RateLimit, by_ip
@@ -17,7 +17,7 @@ EDGES = ["173.245.48.1", "2400:cb00::1"]
 
 
 def test_each_example_has_a_test() -> None:
-    assert set(recipes_of(PROXIES)) - tested == set()
+    assert untested(PROXIES, "test_proxies_guide.py") == []
 
 
 @paste("Declare your proxies")

@@ -14,8 +14,7 @@ from django.http import HttpResponse
 from django.urls import path
 from fastapi.responses import JSONResponse, PlainTextResponse
 from interfaces import call, django_site, passed
-from interpreter import said
-from pasted_recipes import Change, Recipe, inline, paste, recipes_of, tested, via_proxy
+from pasted_recipes import OTHER_ROUTES, Change, Recipe, inline, paste, untested, via_proxy
 from pasted_recipes import recipe as recipe
 from redis import Redis as Client
 from rest_framework.authentication import BaseAuthentication
@@ -26,26 +25,10 @@ from ratelimit.web import RateLimit
 
 ADA = [("x-token", b"ada-secret")]
 INVENTED = [("x-token", b"invented")]
-BANNED = "203.0.113.9"
-PREFLIGHT = [("origin", b"https://app.example"), ("access-control-request-method", b"GET")]
-OTHER_ROUTES = """
-from ratelimit.web import exempt
-
-own = RateLimit("sliding 7/minute", name="own", override_defaults=True)
-
-@app.get("/own", dependencies=[own.fastapi()])
-async def with_own_limit() -> str:
-    return ""
-
-@app.get("/health")
-@exempt
-async def health() -> str:
-    return ""
-"""
 
 
 def test_each_recipe_has_a_test() -> None:
-    assert set(recipes_of("docs/guides/recipes.md")) - tested == set()
+    assert untested("docs/guides/recipes.md", "test_web_recipes.py", "test_ban_recipes.py") == []
 
 
 @paste("Multiple processes")
@@ -71,6 +54,8 @@ def test_users_and_guests(recipe: Recipe) -> None:
     assert call(app, "/search", lines=INVENTED).status == 429
     assert passed(app, "/search", times=101, lines=ADA) == 100
     assert call(app, "/search", lines=ADA, peer="192.0.2.3").status == 429
+    recipe["USER_IDS"]["bob-secret"] = 43
+    assert call(app, "/search", lines=[("x-token", b"bob-secret")]).status == 200
 
 
 @paste(USERS)
@@ -155,82 +140,6 @@ def test_an_allowlist(recipe: Recipe) -> None:
         assert passed(app, times=21, **via_proxy(chain)) == 20
     assert passed(app, times=21, **via_proxy("203.0.113.7", peer="192.0.2.1")) == 20
     assert passed(app, times=21, peer=None) == 20
-
-
-@paste("Deny some addresses")
-def test_a_denylist(recipe: Recipe) -> None:
-    app = recipe.start(more=OTHER_ROUTES)
-    for address in ("198.51.100.7", "::ffff:198.51.100.7", "64:ff9b::198.51.100.7", "2001:db8:bad:1::7"):
-        forged = [via_proxy(f"192.0.2.1, {address}"), via_proxy("192.0.2.1", peer=address)]
-        for client in [{"peer": address}, via_proxy(address), *forged]:
-            assert [call(app, url, **client).status for url in ("/", "/own")] == [429, 429]
-    assert "retry-after" not in dict(call(app, peer="198.51.100.7").headers)
-    assert call(app, "/health", peer="198.51.100.7").status == 200
-    for client in ({"peer": "198.51.101.7"}, {"peer": None}, via_proxy("198.51.100.7, 2001:db8:1::7")):
-        assert passed(app, **client) == 8
-
-
-def with_bans(recipe: Recipe, *changes: Change) -> Any:
-    line = "app.add_middleware(RateLimitMiddleware, limit=bans)"
-    own_line = {
-        "FastAPI": line,
-        "Flask": inline("bans.init_app").replace("(app)", "(flask_app)"),
-        "Django": inline("deny_banned ="),
-    }
-    return recipe.start((line, own_line[recipe.framework]), *changes, more=OTHER_ROUTES, middleware="deny_banned")
-
-
-@paste("Ban a client")
-def test_a_ban_covers_a_route_with_its_own_limit(recipe: Recipe) -> None:
-    app = with_bans(recipe)
-    for url in ("/", "/own"):
-        denied = call(app, url, peer=BANNED)
-        assert (denied.status, dict(denied.headers)["retry-after"]) == (429, "3600")
-    assert dict(call(app, peer="192.0.2.2").headers)["ratelimit-policy"] == '"default";q=5;w=60'
-    assert [passed(app, url) for url in ("/", "/own")] == [5, 7]
-    eval(inline("banned.reset"), recipe.names)
-    assert [passed(app, url, peer=BANNED) for url in ("/", "/own")] == [5, 7]
-
-
-@paste("Ban a client")
-def test_a_ban_ends_and_takes_one_key(recipe: Recipe) -> None:
-    app = with_bans(recipe)
-    for network in (json.loads(inline('"2001:db8:1:2::/64"')), "192.0.2.0/24"):
-        recipe["banned"].block(network, seconds=3600)
-    recipe.clock.advance(3_599_000)
-    assert [call(app, peer=peer).status for peer in (BANNED, "2001:db8:1:2::7", "192.0.2.1")] == [429, 429, 200]
-    recipe.clock.advance(1000)
-    assert call(app, peer=BANNED).status == 200
-
-
-@paste("Ban a client")
-def test_a_block_in_the_limit_of_the_application_is_no_ban(recipe: Recipe) -> None:
-    app = with_bans(recipe, ("banned.block", "limit.limiter.block"))
-    assert [call(app, url, peer=BANNED).status for url in ("/", "/own")] == [429, 200]
-
-
-@paste("Ban a client")
-@pytest.mark.parametrize("counts_preflights", [False, True])
-def test_what_escapes_a_ban(recipe: Recipe, counts_preflights: bool) -> None:
-    app = with_bans(recipe, ('fields="off"', f'fields="off", count_preflight={counts_preflights}'))
-    urls = ["/", "/own", "/health", "/unknown", "/static/site.css", "/openapi.json"]
-    escaped = [url for url in urls if call(app, url, peer=BANNED).status != 429]
-    assert escaped == ([] if recipe.framework == "Django" else ["/health"])
-    assert call(app, "/", "DELETE", peer=BANNED).status == 429
-    assert (call(app, "/", "OPTIONS", peer=BANNED, lines=PREFLIGHT).status == 429) == counts_preflights
-
-
-@paste("Ban a client")
-def test_workers_share_their_bans(recipe: Recipe, own_redis: Redis) -> None:
-    imports, banned = f"import shared\nREDIS_URL = {own_redis.url!r}", inline('shared("1000000/second"')
-    changes = [("import Limiter", imports), ('Limiter("1000000/second")', banned), ("banned.block", "# banned.block")]
-    app = with_bans(recipe, *changes)
-    # In another process, because limiters of one process share what they remember of the store.
-    said(f"from ratelimit {imports}\nfor key in ({BANNED!r}, '192.0.2.7'): {banned}.block(key, seconds=3600)")
-    assert [call(app, "/own", peer=peer).status for peer in (BANNED, "192.0.2.1")] == [429, 200]
-    own_redis.kill()
-    # The worker has seen only the first of these bans.
-    assert [call(app, "/own", peer=peer).status for peer in (BANNED, "192.0.2.7")] == [429, 200]
 
 
 def with_retries(recipe: Recipe, *changes: Change) -> Any:
@@ -366,6 +275,12 @@ def test_the_remaining_requests(recipe: Recipe) -> None:
     assert json.loads(call(app, "/quota").body) == json.loads(inline('{"remaining"'))
     with limits_off():
         assert json.loads(call(app, "/quota").body) == {"remaining": None}
+
+
+@paste("Read the remaining requests in a handler", "FastAPI")
+def test_the_remaining_requests_are_those_of_the_strictest_limit(recipe: Recipe) -> None:
+    app = recipe.start(more='app.add_middleware(RateLimitMiddleware, limit="sliding 100/minute")\n')
+    assert json.loads(call(app, "/quota").body) == {"remaining": 4}
 
 
 @paste("Read the remaining requests in a handler")

@@ -57,6 +57,7 @@ fn simultaneous_calls_keep_their_rates_with_joined_keys() {
 }
 
 fn a_waiter_keeps_the_rate_of_its_view(kind: Kind) {
+    // With slow replies, a clock that is moved too early fails this test on every machine.
     let store = Store::start_away(kind, 50);
     let (slow, fast, clock) = slow_and_fast(store.options());
     assert!(slow.check_cost("ada", 10).wait().unwrap().is_allowed());

@@ -84,8 +84,11 @@ fn assert_waits<T: std::fmt::Debug>(call: &mut (impl Future<Output = T> + Unpin)
 /// A denial's wait counts from the arrival of the reply. If a test moved the clock while a reply was on its way, the
 /// call would be due that much later.
 #[track_caller]
-fn until_asleep<T: 'static>(call: &mut Call<T>) {
-    until(|| matches!(call.poll(std::task::Waker::noop()), Step::Sleep(None)));
+fn until_asleep<T: std::fmt::Debug + 'static>(call: &mut Call<T>) {
+    until(|| match call.poll(std::task::Waker::noop()) {
+        Step::Done(result) => panic!("the call did not wait: {result:?}"),
+        Step::Sleep(wait_ms) => wait_ms.is_none(),
+    });
 }
 
 /// Waits for a call, and fails if nothing has ended it within a minute.

@@ -21,9 +21,10 @@ import java.util.concurrent.CompletableFuture;
  * Methods throw a {@link RateLimitException} for an invalid argument, and a {@link LimiterClosedException} after
  * {@link #close}. A denied request is a {@link Decision}, not an exception.
  *
- * <p>A virtual thread releases its carrier while it waits for a network store. {@code check} and {@code consume} need
- * no thread per call. Its other operations, such as {@code checkAll} and {@code refund}, run on a shared pool of up to
- * 256 platform threads, and queue beyond that. So do the servlet filter's refunds and rollbacks.
+ * <p>A virtual thread releases its carrier while it waits for a network store. On a virtual thread,
+ * {@code check}, {@code consume} and {@code consumeAll} need no other thread. Other operations, such as
+ * {@code checkAll} and {@code refund}, run on a shared pool of up to 256 platform threads, and queue beyond that. So do
+ * the servlet filter's refunds and rollbacks.
  *
  * <p>On any thread, an interrupt cancels only {@link #consume} and {@link Limiters#consumeAll}. Other calls complete,
  * and the thread keeps its interrupt status.
