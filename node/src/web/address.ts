@@ -11,7 +11,7 @@ const MAX_KEPT_LENGTH = 64;
 const CANONICAL_IPV4 = /^(?:(?:25[0-5]|(?:2[0-4]|1\d|[1-9]|)\d)(?:\.(?!$)|$)){4}$/;
 
 const UNTRUSTED = "a request has a forwarding header, but its peer is not trusted, so the limit counts the peer. " +
-  "If it is a proxy of yours, write key: byIp({ trustedProxies: 1 })";
+  "If it is a proxy of yours, ";
 const UNKNOWN = "a request does not have its client's address, and all such requests share one limit. Write key: " +
   "byHeader(…) or a function. Behind a proxy on a local socket, write key: byIp({ trustedProxies: 1 }), and have the " +
   "proxy set X-Forwarded-For";
@@ -24,12 +24,16 @@ export class Addresses {
   readonly #client: number;
   readonly #field: string;
   readonly #hasProxies: boolean;
+  readonly #howToTrust: string;
   readonly #kept = new Map<string, string>();
 
   constructor(options: ClientOptions) {
     this.#client = makeClient(options);
     this.#field = (options.forwardingField ?? "x-forwarded-for").toLowerCase();
     this.#hasProxies = options.trustedProxies !== undefined;
+    // A number in place of the networks would trust every client that reaches the server directly.
+    const hasNetworks = typeof options.trustedProxies === "object";
+    this.#howToTrust = hasNetworks ? "add it to trustedProxies" : "write key: byIp({ trustedProxies: 1 })";
   }
 
   reader<R, C>(platform: Platform<R, C>, warn: Warn): (request: R, context: C) => string {
@@ -46,7 +50,7 @@ export class Addresses {
       const lines = platform.lines(request, this.#field);
       if (lines.length === 0) this.#warnOfOtherHeader(platform, request, warn);
       const found = lines.length === 0 ? undefined : client(this.#client, peer, lines);
-      if (found?.untrustedField) warn("untrusted_forwarding_field", UNTRUSTED);
+      if (found?.untrustedField) warn("untrusted_forwarding_field", UNTRUSTED + this.#howToTrust);
       const key = found?.key ?? this.keyOf(peer);
       if (key === "unknown") warn("unknown_peer", UNKNOWN);
       return key;
