@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Controller, Get, Module } from "@nestjs/common";
-import { NestFactory } from "@nestjs/core";
+import { APP_GUARD, NestFactory } from "@nestjs/core";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import Fastify from "fastify";
 import { Limiter, ManualClock } from "ratelimit-rs";
@@ -12,7 +12,7 @@ import { setClock } from "ratelimit-rs/testing";
 import { seen, served } from "../support/servers.mjs";
 import { expectWarnings } from "../support/web-warnings.mjs";
 import { changed, inline, paste, recipeOf } from "./pasted-recipes.mjs";
-import { limits } from "./recipes.mjs";
+import { header, limits } from "./recipes.mjs";
 
 const TITLE = "Ban a client";
 const PREFLIGHT = {
@@ -25,18 +25,21 @@ const PREFLIGHT = {
 const AsyncFunction = (async () => {}).constructor;
 
 /** Runs the recipe with a line of the table in place of its lines for Express, and returns its limiter. */
-function attach(code, start, names) {
+function attach(code, start, names, around = (line) => line) {
   const lines = code.replace(/^(import |app\.use).*\n/gm, "");
   const all = { Limiter, ...names };
-  return new AsyncFunction(...Object.keys(all), `${lines}${inline(TITLE, start)}; return banned;`)(
+  return new AsyncFunction(...Object.keys(all), `${lines}${around(inline(TITLE, start))}; return banned;`)(
     ...Object.values(all),
   );
 }
 
 async function onFastify(context, code, ownLimit, limit) {
   const app = Fastify();
-  const banned = await attach(code, "await app.register", { app, rateLimit: fastify.rateLimit });
   await app.register(fastify.rateLimit, limit);
+  const banned = await attach(code, "await app.register", { app, rateLimit: fastify.rateLimit });
+  app.addHook("preValidation", async (request) => {
+    request.user = "ada";
+  });
   app.get("/", async () => "");
   app.get("/own", { config: { rateLimit: ownLimit } }, async () => "");
   app.get("/exempt", { config: { rateLimit: false } }, async () => "");
@@ -54,9 +57,13 @@ async function onNest(context, code, ...adapter) {
   }
   Controller()(Shop);
   class App {}
-  Module({ imports: [nest.RateLimitModule.forRoot("sliding 5/minute")], controllers: [Shop] })(App);
+  const providers = [];
+  const names = { providers, APP_GUARD, rateLimit: nest.rateLimit };
+  const banned = await attach(code, "{ provide", names, (line) => `providers.push(${line})`);
+  const canActivate = (call) => call.switchToHttp().getRequest().headers["x-token"] !== "wrong";
+  providers.push({ provide: APP_GUARD, useValue: { canActivate } });
+  Module({ imports: [nest.RateLimitModule.forRoot("sliding 5/minute")], controllers: [Shop], providers })(App);
   const app = await NestFactory.create(App, ...adapter, { logger: false });
-  const banned = await attach(code, "app.useGlobalGuards", { app, rateLimit: nest.rateLimit });
   await app.init();
   await app.getHttpAdapter().getInstance().ready?.();
   return { banned, ...(await served(context, app.getHttpServer())) };
@@ -69,6 +76,8 @@ function onExpress(context, code) {
   return paste(context, program, "banned");
 }
 
+const BY_USER = { limit: "sliding 3/minute", name: "own", key: (request) => request.user };
+
 /** How to start each application, and the paths that escape its ban. `/own` allows 3 requests, and `/` allows 5. */
 const APPLICATIONS = {
   Express: [onExpress, ["/exempt"]],
@@ -78,6 +87,10 @@ const APPLICATIONS = {
   ],
   "Fastify, where a route's max replaces the plugin's": [
     (...given) => onFastify(...given, { max: 3 }, { max: 5, timeWindow: 60_000 }),
+    ["/exempt"],
+  ],
+  "Fastify, where a route inherits the plugin's hook": [
+    (...given) => onFastify(...given, BY_USER, { limit: "sliding 5/minute", hook: "preHandler" }),
     ["/exempt"],
   ],
   "Nest on Express": [onNest, ["/unknown"]],
@@ -96,6 +109,7 @@ for (const [name, [start, escaping]] of Object.entries(APPLICATIONS)) {
       else escaped.push(path);
     }
     assert.deepEqual(escaped, escaping);
+    assert.equal((await app.ask("/", header("x-token", "wrong"))).status, 429);
     assert.notEqual((await app.ask("/", PREFLIGHT)).status, 429);
 
     seen.peer = "192.0.2.1";

@@ -57,6 +57,18 @@ function programIn(name, { create = `new ${name}()`, before = "", options = "", 
   ].join("\n");
 }
 
+/** Returns the applications of the table of addresses. `skip` is the code of that option for a row's `address`. */
+async function inOtherFrameworks(context, code, skip, count) {
+  const apps = [];
+  for (const [name, setting, address] of rowsOf("Read the address in your own code", 3)) {
+    const isOption = setting.startsWith("key:");
+    const options = `${isOption ? `${setting}, ` : ""}skip: (${address.split(".")[0]}) => ${skip(address)}`;
+    const program = programIn(name, { create: isOption ? undefined : setting, options, count });
+    apps.push(await serve(context, code.slice(0, code.indexOf("app.set")) + program));
+  }
+  return apps;
+}
+
 const ADA = header("x-token", "ada-secret");
 const INVENTED = header("x-token", "invented");
 const USERS = "Limit each user, and guests by address";
@@ -128,13 +140,7 @@ export const PASTED = {
   },
   async "Exempt some addresses"(context, code) {
     const { isOffice, ...express } = await paste(context, code, "isOffice");
-    const apps = [express];
-    for (const [name, setting, skip] of rowsOf("Exempt some addresses", 3)) {
-      const isOption = setting.startsWith("key:");
-      const options = `${isOption ? `${setting}, ` : ""}skip: ${skip}`;
-      const program = programIn(name, { create: isOption ? undefined : setting, options, count: 20 });
-      apps.push(await serve(context, code.slice(0, code.indexOf("app.set")) + program));
-    }
+    const apps = [express, ...(await inOtherFrameworks(context, code, (address) => `isOffice(${address})`, 20))];
     seen.peer = "10.0.0.1";
     for (const app of apps) {
       for (const address of ["203.0.113.7", "::ffff:203.0.113.7", "2001:db8:1:2::3"])
@@ -144,7 +150,13 @@ export const PASTED = {
     }
     assert.equal(isOffice(undefined), false);
   },
-  "Deny some addresses": whenPasted(async (app) => {
+  async "Deny some addresses"(context, code) {
+    seen.peer = "10.0.0.1";
+    for (const other of await inOtherFrameworks(context, code, (address) => `isWelcome({ ip: ${address} })`, 0)) {
+      await limits(other, "/", 0, from("192.0.2.1, 198.51.100.7"));
+      await passes(other, "/", 1, from("198.51.100.7, 192.0.2.1"));
+    }
+    const app = await paste(context, code);
     for (const address of ["198.51.100.7", "::ffff:198.51.100.7", "64:ff9b::198.51.100.7", "2001:db8:bad:1::7"]) {
       seen.peer = address;
       const { status, headers } = await app.ask("/");
@@ -159,7 +171,7 @@ export const PASTED = {
     seen.peer = "198.51.100.7";
     await limits(app, "/", 0, from("192.0.2.1"));
     expectWarnings(/^untrusted_forwarding_field/);
-  }),
+  },
   // recipes-ban.mjs has the other frameworks, and what escapes a ban.
   async "Ban a client"(context, code, clock) {
     const app = await paste(context, code);
@@ -308,7 +320,7 @@ export const PASTED = {
     seen.peer = "192.0.2.1";
     await limits(app, "/", 100, connecting("198.51.100.1"));
     await limits(app, "/", 0, connecting("198.51.100.2"));
-    expectWarnings(/^untrusted_forwarding_field/);
+    expectWarnings(/^untrusted_forwarding_field.* add it to trustedProxies/);
 
     const balanced = await paste(context, changed(code, "= [", '= ["10.0.0.0/8", '));
     seen.peer = "10.0.0.1";
