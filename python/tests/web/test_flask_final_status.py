@@ -1,6 +1,7 @@
 """In Flask, `refund_if` sees the status that the `after_request` hooks leave."""
 
 from collections.abc import Callable
+from importlib.util import find_spec
 
 import flask
 import pytest
@@ -9,7 +10,7 @@ from ratelimit import Limiter
 from ratelimit.web import RateLimit
 from ratelimit.web import flask as integration
 
-needs_signals = pytest.mark.skipif(not integration.HAS_SIGNALS, reason="NOT RUN: needs Flask's signals")
+needs_signals = pytest.mark.skipif(not find_spec("blinker"), reason="needs blinker, which is optional before Flask 2.3")
 
 Hook = Callable[[flask.Response], flask.Response]
 
