@@ -68,7 +68,7 @@ class PacedTransport(_SyncBase):
             hour.
         transport: The transport that sends the requests, and is closed with this one. Set `verify`, `proxy`, `http2`
             and `limits` there, not on the client. The default has the proxies of the environment, TCP keepalive, and
-            no connection limit. Remove that limit from your own transport too: by default httpx stops at 100
+            no connection limit. Give your own transport no such limit either: by default httpx stops at 100
             connections, and further requests then queue after they have their permits.
 
     Examples:
@@ -144,7 +144,7 @@ class AsyncPacedTransport(_AsyncBase):
             hour.
         transport: The transport that sends the requests, and is closed with this one. Set `verify`, `proxy`, `http2`
             and `limits` there, not on the client. The default has the proxies of the environment, TCP keepalive, and
-            no connection limit. Remove that limit from your own transport too: by default httpx stops at 100
+            no connection limit. Give your own transport no such limit either: by default httpx stops at 100
             connections, and further requests then queue after they have their permits.
 
     Examples:
