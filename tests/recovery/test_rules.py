@@ -33,6 +33,10 @@ class Rules(unittest.TestCase):
         self.assertEqual(measured("spike", range(6, 36), commands=120).violations(), ["commands"])
         self.assertEqual(measured("spike", range(6, 36), bytes=1200).violations(), ["bytes"])
 
+    def test_one_sweep_is_no_lasting_cost(self):
+        self.assertEqual(measured("spike", [33], bytes=2000).violations(), [])
+        self.assertEqual(measured("spike", [33, 34], bytes=2000).violations(), ["bytes"])
+
     def test_only_a_stall_excuses_failing_open(self):
         for event, second, expected in (("stall", 7, []), ("stall", 10, ["fails open"]), ("spike", 7, ["fails open"])):
             self.assertEqual(measured(event, [second], outcomes=Counter(store=99, open=1)).violations(), expected)
