@@ -37,6 +37,9 @@ impl Address {
     /// Brackets, a port and a zone are stripped. A port is a number or, as RFC 7239 allows, a name that begins with
     /// `_`. Whitespace is not trimmed, and non-ASCII input is rejected.
     ///
+    /// Some proxies append a port to IPv6 without brackets. It is stripped if it has four or five digits, and the text
+    /// is not an address with it.
+    ///
     /// ```
     /// use ratelimit_core::http::Address;
     ///
@@ -49,7 +52,7 @@ impl Address {
     pub fn parse(text: &[u8]) -> Option<Address> {
         let host = without_port(text).filter(|_| text.is_ascii())?;
         let (host, _zone) = split_once(host, b'%').unwrap_or((host, b""));
-        ip::read(host).map(Address::from)
+        ip::read(host).or_else(|| ip::read(without_bare_port(text)?)).map(Address::from)
     }
 
     pub(super) fn ip(self) -> IpAddr {
@@ -94,6 +97,13 @@ fn without_port(text: &[u8]) -> Option<&[u8]> {
         Some((host, port)) if split_once(port, b':').is_none() => is_port(port).then_some(host),
         _ => Some(text),
     }
+}
+
+/// Strips a client's port from IPv6 without brackets. A shorter number is more likely a group too many.
+fn without_bare_port(text: &[u8]) -> Option<&[u8]> {
+    let colon = text.iter().rposition(|byte| *byte == b':')?;
+    let (host, port) = (&text[..colon], &text[colon + 1..]);
+    (port.len() >= 4 && ip::number(port, 10, 5).is_some()).then_some(host)
 }
 
 fn is_port(text: &[u8]) -> bool {

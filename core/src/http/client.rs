@@ -12,12 +12,13 @@ use alloc::vec::Vec;
 /// The warning to log once when a request has an [`untrusted_field`](Client::untrusted_field). It begins with a code
 /// that is the same in every language.
 pub const UNTRUSTED_FIELD: &str = "untrusted_forwarding_field: a request has a forwarding field, but its peer is not \
-    a trusted proxy, so the key is the peer's address; if the peer is your proxy, add it to trusted_proxies";
+    a trusted proxy, so the key is the peer's address; if the peer is your proxy, add it to trusted_proxies; see \
+    \"Proxies\" in the manual (docs/guides/proxies.md)";
 
 /// The maximum number of entries, from the right, to compare with an untrusted peer. A client can send any number.
 const MAX_COMPARED: u8 = 32;
 
-/// The proxies in front of the server.
+/// The proxies in front of the server. "Proxies" in the manual (`docs/guides/proxies.md`) has each platform's setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TrustedProxies {
     /// The number of proxies, `0 ..= 255`. With 1, the peer is a proxy and the last address it appended is the

@@ -3,6 +3,7 @@
 import re
 
 PORT = re.compile(r"[0-9]{1,5}|_[0-9A-Za-z._-]+")
+IPV6_WITH_PORT = re.compile(r"(?P<host>[0-9A-Fa-f:.]+):(?P<port>[0-9]{4,5})")
 OCTET = re.compile(r"0|[1-9][0-9]{0,2}")
 GROUP = re.compile(r"[0-9A-Fa-f]{1,4}")
 # The first 96 bits of ::ffff:a.b.c.d and, as NAT64 writes it (RFC 6052), of 64:ff9b::a.b.c.d.
@@ -13,9 +14,14 @@ def parse(raw):
     """Returns (bits, number): 32 or 128 bits; None if this is not an address.
 
     Brackets, a port and a zone are removed. IPv4 within IPv6 (::ffff:0:0/96, 64:ff9b::/96) is IPv4.
+    IPv6 without brackets can have a port of four or five digits, if the whole text is not an address.
     """
     host = without_port(raw)
-    return None if host is None else plain(host.partition("%")[0])
+    found = None if host is None else plain(host.partition("%")[0])
+    bare = IPV6_WITH_PORT.fullmatch(raw.decode("latin-1"))
+    if found is None and bare and is_port(bare["port"]):
+        return plain(bare["host"])
+    return found
 
 
 def without_port(raw):

@@ -14,6 +14,7 @@ def each(name, why, says, *texts, **more):
 def cases():
     yield from ipv4()
     yield from ipv6()
+    yield from port_without_brackets()
     yield from no_address()
     yield from prefixes()
     yield from at_random()
@@ -107,6 +108,22 @@ def ipv6():
         ("::2:3:4:5:6:7:8", "0:2:3:4:5:6:7:8"),
     ):
         yield case(f"spelling-{text}", why, text, says, prefix=128)
+
+
+def port_without_brackets():
+    why = "Some proxies append a port to IPv6 without brackets. One of four or five digits is removed."
+    full = "2001:db8:1:2:a:b:c:d"
+    yield from each("bare-port", why, full, f"{full}:1024", f"{full}:50000", f"{full}:65535", prefix=128)
+    yield case("bare-port-network", why, f"{full}:50000", "2001:db8:1:2::/64")
+    yield case("bare-port-gap", why, "2001:db8::7:50000", "2001:db8::7", prefix=128)
+    yield case("bare-port-final-gap", why, "2001:db8:::5000", "2001:db8::", prefix=128)
+    yield case("bare-port-mapped", why, "::ffff:192.0.2.1:5000", "192.0.2.1")
+    why = "If the whole text is an address, its last group is not a port."
+    yield case("bare-group", why, "2001:db8::7:5000", "2001:db8::7:5000", prefix=128)
+    why = "Only one decimal port of four or five digits is removed, and only from IPv6 without brackets."
+    texts = [f"{full}:{port}" for port in ("443", "65536", "050000", "abcd", "_name", "+5000", "5000:5000", "5000%a")]
+    texts += [f"[{full}:50000]", f"[{full}]:80:5000", "192.0.2.1:80:5000", "2001:db8::50000", "1:2:3:4:5:6:7:50000"]
+    yield from each("bare-port-none", why, None, *texts)
 
 
 def no_address():

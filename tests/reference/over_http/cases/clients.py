@@ -148,6 +148,7 @@ def odd_entries():
     why = "Ports, brackets and zones are removed."
     for index, entry in enumerate(["203.0.113.9:5678", "[::ffff:203.0.113.9]:80", "[::ffff:203.0.113.9%eth0]"], 1):
         yield case(f"dressed-{index}", why, ONE, "10.0.0.1", entry, "203.0.113.9", fault=[91])
+    yield case("unbracketed", why, ONE, "10.0.0.1", "6.6.6.6, 2001:db8:1:2:a:b:c:d:50000", "2001:db8:1:2::/64")
     yield case("bracketed", why, ONE, "10.0.0.1", "[::1]:80", "::/64", fault=[91])
     yield case(
         "blanks",
