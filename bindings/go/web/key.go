@@ -25,12 +25,13 @@ func (k Key) of(limiter *ratelimit.Limiter, parts []string) ratelimit.Key {
 	return limiter.Key(parts[0])
 }
 
+const seeProxies = `; see "Proxies" in the manual (docs/guides/proxies.md)`
+
 // ByIP keys requests by the client's IP address: the whole of an IPv4 address, or the network of an IPv6 address.
 // Without trusted proxies, that is the remote address of the connection.
 //
-//	options := ratelimit.DefaultClientOptions()
-//	options.TrustedHops = 1 // There is one proxy in front of the server.
-//	key := web.ByIP(options)
+// Start from [ratelimit.DefaultClientOptions]. Behind a proxy, add your platform's setting from "Proxies" in the manual
+// (docs/guides/proxies.md).
 func ByIP(options ratelimit.ClientOptions) Key {
 	_, _, err := options.Client("", nil)
 	return Key{err: err, find: func(l *Limit, r *http.Request) ([]string, bool) {
@@ -42,11 +43,11 @@ func ByIP(options ratelimit.ClientOptions) Key {
 		}
 		if isUntrusted {
 			l.warn("untrusted_forwarding_field: a request has a forwarding field, but its peer is not a trusted proxy, " +
-				"so the key is the peer's address; if the peer is your proxy, add it to TrustedNetworks")
+				"so the key is the peer's address; if the peer is your proxy, add it to TrustedNetworks" + seeProxies)
 		}
 		if key == "unknown" {
 			l.warn("unknown_peer: the client's address is not known, and all such requests share one limit; behind a " +
-				"proxy on a local socket, set TrustedHops to 1")
+				"proxy on a local socket, set TrustedHops" + seeProxies)
 		}
 		if len(lines) == 0 {
 			l.warnOfOtherHeader(r, options.ForwardingField)
@@ -64,7 +65,7 @@ func (l *Limit) warnOfOtherHeader(r *http.Request, configured string) {
 		other := strings.ToLower(name)
 		l.warn("missing_forwarding_field: a request has " + other + " but no " + strings.ToLower(configured) +
 			", so the key is the peer's address. Set ForwardingField to " + other +
-			", beside TrustedHops or TrustedNetworks, only if your proxy overwrites that header")
+			", beside TrustedHops or TrustedNetworks, only if your proxy overwrites that header" + seeProxies)
 	}
 }
 

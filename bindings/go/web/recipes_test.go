@@ -19,7 +19,7 @@ func login(w http.ResponseWriter, r *http.Request) {
 
 func TestTheRecipeLimitsTheSiteAndFailedLogins(t *testing.T) {
 	clients := ratelimit.DefaultClientOptions()
-	clients.TrustedHops = 1 // There is one proxy in front of the server.
+	clients.TrustedHops = 0 // Behind a proxy, use the setting from "Proxies".
 	site, err := web.New(ratelimit.MustNew("100/minute"), web.Options{
 		Key:   web.ByIP(clients),
 		Names: []string{"site"},
@@ -43,7 +43,7 @@ func TestTheRecipeLimitsTheSiteAndFailedLogins(t *testing.T) {
 
 	expectStatuses(t, server, "POST", "/login", []string{"X-Password", "right"}, 200, 200, 200, 200, 200, 200)
 	expectStatuses(t, server, "POST", "/login", nil, 200, 200, 200, 200, 200, 429)
-	expectStatuses(t, server, "POST", "/login", []string{"X-Forwarded-For", "203.0.113.9"}, 200)
+	expectStatuses(t, server, "POST", "/login", []string{"X-Forwarded-For", "203.0.113.9"}, 429)
 	// A minute can end in between.
 	for i := 0; i <= 200; i++ {
 		if response, _ := ask(t, server, "GET", "/"); response.StatusCode == 429 {

@@ -94,7 +94,7 @@ enum Source {
 
 const UNKNOWN_PEER: &str = "unknown_peer: the client's address is not known, and all such requests share one limit; \
     start the server with into_make_service_with_connect_info::<SocketAddr>(), or put the SocketAddr into the \
-    extensions of each request";
+    extensions of each request; behind a proxy, see \"Proxies\" in the manual (docs/guides/proxies.md)";
 
 /// Headers that some proxies set in place of the configured one.
 static OTHER_FORWARDING_HEADERS: [HeaderName; 2] = [HeaderName::from_static("x-real-ip"), FORWARDED];
@@ -288,7 +288,8 @@ impl FromIp {
         if let Some(other) = OTHER_FORWARDING_HEADERS.iter().find(|name| headers.contains_key(*name)) {
             self.warned_of_other_header.warn(&format!(
                 "missing_forwarding_field: a request has {other} but no {}, so the key is the peer's address. Set \
-                 forwarding_field to {other}, beside trusted_proxies, only if your proxy overwrites that header",
+                 forwarding_field to {other}, beside trusted_proxies, only if your proxy overwrites that header; see \
+                 \"Proxies\" in the manual (docs/guides/proxies.md)",
                 self.field
             ));
         }

@@ -21,7 +21,7 @@
 //!
 //! With axum, start the server with `app.into_make_service_with_connect_info::<SocketAddr>()`. Otherwise the client's
 //! address is unknown and all clients share one counter. Behind a proxy or load balancer, set
-//! [`trusted_proxies`](ClientOptions::trusted_proxies).
+//! [`trusted_proxies`](ClientOptions::trusted_proxies) as "Proxies" in the manual (`docs/guides/proxies.md`) says.
 //!
 //! Put any CORS layer outside this one, so that browser scripts can read denials.
 //!

@@ -18,7 +18,7 @@ use tower_http::cors::{Any, CorsLayer};
 fn app() -> Result<Router, Box<dyn Error>> {
     // To share the limits between processes, use a URL such as redis://cache:6379.
     let named = |name| Options::new().name(name).address("memory://").on_store_error(OnStoreError::Local);
-    // Behind a proxy or load balancer: ClientOptions { trusted_proxies: TrustedProxies::Hops(1), .. }.
+    // Behind a proxy or load balancer, add your platform's setting from docs/guides/proxies.md.
     let by_ip = KeyFrom::ip(&ClientOptions::default())?;
     let site = RateLimitLayer::from_handle(named("site").open_str("100/minute")?, by_ip.clone())?;
     // Successful logins are refunded, so only failures count.

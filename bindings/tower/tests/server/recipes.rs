@@ -6,10 +6,12 @@ use axum::routing::post;
 use http::request::Builder;
 use http::{Request, StatusCode};
 use ratelimit_tower::{ClientOptions, KeyFrom, OnStoreError, OpenError, Options, RateLimitLayer, TrustedProxies};
+use std::net::SocketAddr;
 use tower_service::Service;
 
 async fn status(app: &Router, request: Builder, body: &str) -> u16 {
-    let request = request.header("x-forwarded-for", "203.0.113.9").body(body.to_owned()).expect("it is right");
+    let peer = SocketAddr::from(([203, 0, 113, 9], 50_000));
+    let request = request.extension(peer).body(body.to_owned()).expect("it is right");
     app.clone().call(request).await.expect("it never fails").status().as_u16()
 }
 
@@ -25,7 +27,7 @@ async fn limits_to_100_a_minute(app: &Router) -> bool {
 
 #[tokio::test]
 async fn the_site_and_failed_logins_are_limited() -> Result<(), OpenError> {
-    let by_ip = KeyFrom::ip(&ClientOptions { trusted_proxies: TrustedProxies::Hops(1), ..ClientOptions::default() })?;
+    let by_ip = KeyFrom::ip(&ClientOptions { trusted_proxies: TrustedProxies::Hops(0), ..ClientOptions::default() })?;
     let store = Options::new().address("memory://").on_store_error(OnStoreError::Local);
     let open = |name, limit| store.clone().name(name).open_str(limit);
 

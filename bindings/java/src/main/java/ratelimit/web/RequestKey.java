@@ -14,6 +14,7 @@ import ratelimit.LimitedResponse;
 /** Extracts a request's rate limit key: the client's IP address, a header, a function's result, or a combination. */
 public abstract class RequestKey {
     private static final String UNKNOWN = "unknown";
+    private static final String SEE_PROXIES = "; see \"Proxies\" in the manual (docs/guides/proxies.md)";
     /** Headers that some proxies set in place of the configured one. */
     private static final List<String> OTHER_FORWARDING_HEADERS = List.of("x-real-ip", "forwarded");
 
@@ -30,7 +31,8 @@ public abstract class RequestKey {
 
     /**
      * Keys requests by the client's IP address: the whole of an IPv4 address, or the network of an IPv6 address.
-     * Without trusted proxies, that is the remote address of the connection.
+     * Without trusted proxies, that is the remote address of the connection. "Proxies" in the manual
+     * (docs/guides/proxies.md) has each platform's setting.
      *
      * @throws ratelimit.RateLimitException if an option is invalid
      */
@@ -45,11 +47,11 @@ public abstract class RequestKey {
                 if (client.isUntrustedField()) {
                     filter.warn("untrusted_forwarding_field: a request has a forwarding field, but its peer is not a"
                             + " trusted proxy, so the key is the peer's address; if the peer is your proxy, add it to"
-                            + " trustedNetworks");
+                            + " trustedNetworks" + SEE_PROXIES);
                 }
                 if (client.key().equals(UNKNOWN)) {
-                    filter.warn(
-                            "unknown_peer: the client's address is not known, and all such requests share one limit");
+                    filter.warn("unknown_peer: the client's address is not known, and all such requests share one limit"
+                            + SEE_PROXIES);
                 }
                 if (lines.isEmpty()) {
                     warnOfOtherHeader(request, options.forwardingField(), filter);
@@ -66,7 +68,8 @@ public abstract class RequestKey {
             }
             filter.warn("missing_forwarding_field: a request has " + other + " but no " + configured
                     + ", so the key is the peer's address. Set forwardingField to " + other
-                    + ", beside trustedHops or trustedNetworks, only if your proxy overwrites that header");
+                    + ", beside trustedHops or trustedNetworks, only if your proxy overwrites that header"
+                    + SEE_PROXIES);
         }
     }
 

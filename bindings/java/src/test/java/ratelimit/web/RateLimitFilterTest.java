@@ -162,8 +162,8 @@ class RateLimitFilterTest {
 
     /** The recipe of docs/languages/java.md. tests/web/test_recipes.py checks that it is the same here. */
     private static void recipe(ServletContext context) {
-        // There is one proxy in front of the server.
-        RequestKey byIp = RequestKey.byIp(ClientOptions.behind(1));
+        // Behind a proxy, use the setting from "Proxies".
+        RequestKey byIp = RequestKey.byIp(ClientOptions.DEFAULT);
         Filter site = RateLimitFilter.builder(new Limiter("100/minute")).key(byIp).names("site").build();
         Filter logins = RateLimitFilter.builder(new Limiter("sliding 5/hour"))
                 .key(byIp)
@@ -182,7 +182,7 @@ class RateLimitFilterTest {
         start(RateLimitFilterTest::recipe);
         expect(List.of(302, 302, 302, 302, 302, 302), "POST", "/login", "x-right", "yes");
         expect(List.of(302, 302, 302, 302, 302, 429), "POST", "/login");
-        expect(List.of(302), "POST", "/login", "X-Forwarded-For", "203.0.113.9");
+        expect(List.of(429), "POST", "/login", "X-Forwarded-For", "203.0.113.9");
         expect(List.of(200), "GET", "/async");
         // A minute can end in between.
         for (int passed = 0; ask("GET", "/").statusCode() != 429; passed++) {
