@@ -15,7 +15,7 @@ Importing this module does not import any framework.
 
 Examples:
     >>> from ratelimit.web import RateLimit, RateLimitMiddleware, by_ip
-    >>> login = RateLimit("5/minute", key=by_ip(trusted_proxies=1), refund_if=lambda status: status < 400)
+    >>> login = RateLimit("5/minute", key=by_ip, refund_if=lambda status: status < 400)
 """
 
 from .._guard import RateLimited

@@ -32,6 +32,8 @@ class Limiters:
 
     def __init__(self, options: Options, prefix: str | None = None, owner: Owner | None = None) -> None:
         self._owner = owner
+        self.policy_string: str | None = None
+        """The limit's policies as it was given them. None if it was given a limiter or a plan function."""
         self.options: dict[str, Any] = {
             name: value for name, value in options.items() if name in LIMITER_OPTIONS and value is not None
         }
@@ -98,6 +100,10 @@ class IdleLimiters(Limiters):
 
     def _in_memory(self) -> dict[str, Any]:
         return {**self.options, "store": "memory://"}
+
+
+def policy_string_of(limiter: AnyLimiter) -> str:
+    return "; ".join(map(str, limiter.policies))
 
 
 def is_idle(limiter: AnyLimiter | Concurrency) -> bool:

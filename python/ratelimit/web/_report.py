@@ -7,6 +7,8 @@ from collections import deque
 logger = logging.getLogger("ratelimit")
 reported: set[str] = set()
 
+SEE_PROXIES = 'See "Proxies" in the manual (docs/guides/proxies.md)'
+
 
 def report_once(warning: str, error: Exception | None = None, known: set[str] = reported) -> None:
     """Logs a warning at most once per process, or per `known`. The message starts with the warning's code."""

@@ -2,10 +2,16 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, MutableMapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .._concurrency.lease import Lease
 from .routes import NO_ROUTE, Route
+
+if TYPE_CHECKING:
+    from .exchange import Exchange
+
+NAME = "ratelimit"
+"""The key under which the ASGI scope or WSGI environ holds the request's exchange."""
 
 
 class Header:
@@ -72,6 +78,14 @@ class Request(ABC):
     @abstractmethod
     def given(self) -> Any:
         """Returns the framework's own request object, which callbacks receive."""
+
+    def exchange(self) -> "Exchange | None":
+        """Returns the request's exchange, or None if no limit has seen it."""
+        return carrier(self.given()).get(NAME)
+
+    def has_other_workers(self) -> bool:
+        """Returns whether the request itself shows that its server has several worker processes."""
+        return False
 
     def route(self) -> Route:
         """Returns the route that will handle the request."""
@@ -143,6 +157,15 @@ class EnvironRequest(Request):
             return self.lines(header)
         return None
 
+    def exchange(self) -> "Exchange | None":
+        # Under ASGI, Django has it in the scope.
+        return self._environ.get(NAME) or super().exchange()
+
+    def has_other_workers(self) -> bool:
+        # Others, such as Django's test client, set the flag for a single process too.
+        is_gunicorn = self._environ.get("SERVER_SOFTWARE", "").partition("/")[0] == "gunicorn"
+        return bool(is_gunicorn and self._environ.get("wsgi.multiprocess"))
+
     def has_content_type(self) -> bool:
         # wsgiref, and so Django's `runserver`, reports this type for a request without one.
         # Before Python 3.15, a version follows its name.
@@ -192,6 +215,9 @@ class ScopeRequest(Request):
                 if name == header.asgi:
                     lines.append(value)
         return lines
+
+    def exchange(self) -> "Exchange | None":
+        return self._scope.get(NAME)
 
     def given(self) -> Any:
         return self._given

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path
 
-from ._report import report_once
+from ._report import SEE_PROXIES, report_once
 
 SERVERS = re.compile(r"\b(daphne|fastapi|granian|gunicorn|hypercorn|uvicorn)\b")
 OPTION = re.compile(r"(?:-w|--workers)(?:=?(\d+))?")
@@ -20,7 +20,7 @@ SPLIT_OVER_WORKERS = (
 )
 SPOOFABLE_ADDRESS = (
     "spoofable_address: Uvicorn believes X-Forwarded-For from everybody, so each client can choose its address. Write "
-    "by_ip(trusted_proxies=1) with the number of your proxies"
+    f"by_ip(trusted_proxies=...) with the number for your platform. {SEE_PROXIES}"
 )
 
 
@@ -37,12 +37,13 @@ def count_workers(arguments: Sequence[str], environment: Mapping[str, str]) -> i
 
 
 @functools.cache
-def warn_of_workers() -> None:
-    """Warns if several worker processes each have their own counters."""
+def warn_of_workers(has_other_workers: bool = False) -> None:
+    """Warns if several worker processes each have their own counters. The argument is what a request shows."""
     count = count_workers(sys.argv, os.environ)
-    if count > 1:
+    if count > 1 or has_other_workers:
         has_file_store = sys.platform == "linux" and sys.byteorder == "little"
-        report_once(SPLIT_OVER_WORKERS.format(count, "file:///dev/shm/app" if has_file_store else "redis://host:6379"))
+        store = "file:///dev/shm/app" if has_file_store else "redis://host:6379"
+        report_once(SPLIT_OVER_WORKERS.format(count if count > 1 else "several", store))
 
 
 @functools.cache

@@ -13,6 +13,7 @@ from ._charges import Charges, Entry
 from ._limiters import AnyLimiter
 from ._report import report_once
 from ._request import ACCEPT, Request, carrier
+from ._request import NAME as NAME
 
 if TYPE_CHECKING:
     from ._rule import Rule
@@ -20,8 +21,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-NAME = "ratelimit"
-"""The key under which the ASGI scope or WSGI environ holds the request's exchange."""
 FINISHED = "ratelimit.finished"
 """The key for the exchange once the ASGI middleware has returned. A stream's clean-up can settle later than that."""
 
@@ -126,6 +125,10 @@ class Exchange(Charges):
     """The limits that were expected to replace the defaults, but have selected a concurrency limit."""
     selected: object = None
     """The limiter that the latest plan function has selected."""
+    keying: "Rule | None" = None
+    """The limit that is finding its key, so that `by_ip` can name it also from a key function."""
+    distributed: "Rule | None" = None
+    """The latest limit on the request's way whose store is shared between processes."""
     has_sender = False
     """Whether a middleware or hook will add the headers to the response."""
     is_in_django = False

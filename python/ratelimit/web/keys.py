@@ -10,7 +10,7 @@ from .._ratelimit import _UNTRUSTED_FIELD, _Clients, _header_key, _missing_heade
 from .._right_call import is_function
 from .._store import is_async
 from ._function import Callback
-from ._report import report_once
+from ._report import SEE_PROXIES, report_once
 from ._request import FORWARDED, REAL_IP, ForwardingHeader, Header, Request, request_of
 from ._workers import warn_of_spoofing
 
@@ -21,7 +21,12 @@ BY_IP_OPTIONS = ("trusted_proxies", "forwarding_field", "ipv6_prefix")
 UNKNOWN = "unknown"
 UNKNOWN_PEER = (
     "unknown_peer: the server does not say which address a request comes from, and all such requests share one limit. "
-    "Behind a proxy on a local socket, write by_ip(trusted_proxies=1), and have the proxy set X-Forwarded-For"
+    "Behind a proxy on a local socket, write by_ip(trusted_proxies=...), and have the proxy set X-Forwarded-For. "
+    + SEE_PROXIES
+)
+FORMATTED_BY_IP = (
+    "wrong_result: by_ip was formatted as a string, which is not the client's address, so a key with it does not "
+    "identify a client. Write by_ip(request), or client_ip(request) if you have client_ip = by_ip(trusted_proxies=...)"
 )
 
 
@@ -38,24 +43,28 @@ class KeySource(ABC):
     def find(self, request: Request) -> Any:
         """Returns the key or None, as an awaitable if `is_awaited` is set."""
 
+    def _describe(self) -> str:
+        """Names the source in a message. Unlike `str`, it never warns."""
+        return str(self)
+
     def missing_warning(self) -> str:
         """Returns the warning to log when a request goes unlimited because it has no key."""
         return (
-            f'missing_key: {self} gave no key, so a request is not limited. Write on_missing_key="deny" to refuse such '
-            'requests, or on_missing_key="allow" if that is intended'
+            f'missing_key: {self._describe()} gave no key, so a request is not limited. Write on_missing_key="deny" to '
+            'refuse such requests, or on_missing_key="allow" if that is intended'
         )
 
 
 class ByIp(KeySource):
     """Limits by the client's IP address. This is the default key.
 
-    Write `key=by_ip`, or call it with options: `key=by_ip(trusted_proxies=1)`. Behind a proxy or load balancer, set
-    `trusted_proxies`, or all clients share one counter. The client is then the rightmost forwarded address that is not
-    a trusted proxy.
+    Write `key=by_ip`, or call it with options. Behind a proxy or load balancer, write `key=by_ip(trusted_proxies=...)`,
+    or all clients share one counter. The client is then the rightmost forwarded address that is not a trusted proxy.
+    "Proxies" in the manual (docs/guides/proxies.md) has the setting for each platform.
 
     Called with the framework's request, as in `by_ip(request)`, it returns the key as a string, for use in your own
     `key` or `skip` function: an IPv4 address, an IPv6 network such as `"2001:db8:1:2::/64"`, or `"unknown"`. Behind a
-    proxy, keep `client_ip = by_ip(trusted_proxies=1)` and call `client_ip(request)`.
+    proxy, keep `client_ip = by_ip(trusted_proxies=...)` and call `client_ip(request)`.
 
     Args:
         trusted_proxies: The number of proxies in front of the server, 0 to 255, or their networks, such as
@@ -81,6 +90,13 @@ class ByIp(KeySource):
         self._has_warned_of_header = False
         self._relies_on_peer = not (isinstance(trusted_proxies, int) and trusted_proxies > 0)
 
+    def __str__(self) -> str:
+        report_once(FORMATTED_BY_IP)
+        return self._describe()
+
+    def _describe(self) -> str:
+        return repr(self)
+
     @overload
     def __call__(self, request: object, /) -> str: ...
     @overload
@@ -93,7 +109,7 @@ class ByIp(KeySource):
         ipv6_prefix: int = 64,
     ) -> "ByIp": ...
     def __call__(self, request: object = None, /, **options: Any) -> "ByIp | str":
-        """Returns a configured key source, as in `by_ip(trusted_proxies=1)`, or the key for `by_ip(request)`."""
+        """Returns a configured key source, as in `by_ip(trusted_proxies=...)`, or the key for `by_ip(request)`."""
         for name in options:
             if name not in BY_IP_OPTIONS:
                 known = ", ".join(BY_IP_OPTIONS)
@@ -114,7 +130,8 @@ class ByIp(KeySource):
                 self._warn_of_other_header(request)
             key, is_untrusted = self._clients.key(peer, lines)
             if is_untrusted:
-                report_once(_UNTRUSTED_FIELD)
+                exchange = request.exchange()
+                report_once(untrusted_warning(exchange.keying.title if exchange and exchange.keying else None))
             elif lines and self._relies_on_peer:
                 warn_of_spoofing()
         if key == UNKNOWN and not peer:
@@ -127,8 +144,16 @@ class ByIp(KeySource):
         report_once(
             f"missing_forwarding_field: a request has {other.name} but no {self._header.name}, so the key is the "
             f"peer's address. Set forwarding_field to {other.name}, beside trusted_proxies, only if your proxy "
-            "overwrites that header"
+            f"overwrites that header. {SEE_PROXIES}"
         )
+
+
+@functools.lru_cache(maxsize=256)
+def untrusted_warning(title: str | None) -> str:
+    """Adds to core's warning the limit whose key was asked for. Every request may come here, so it is cached."""
+    code, _, text = _UNTRUSTED_FIELD.partition(": ")
+    subject = "a call of by_ip(request)" if title is None else f'the limit "{title}"'
+    return f"{code}: for {subject}, {text}"
 
 
 def clients(trusted_proxies: TrustedProxies, forwarding_field: str, ipv6_prefix: int) -> _Clients:
@@ -144,13 +169,13 @@ def clients(trusted_proxies: TrustedProxies, forwarding_field: str, ipv6_prefix:
 by_ip = ByIp()
 """Limits by the client's IP address. This is the default key.
 
-Write `key=by_ip`, or call it with options: `key=by_ip(trusted_proxies=1)`. Behind a proxy or load balancer, set
-`trusted_proxies`, or all clients share one counter. The client is then the rightmost forwarded address that is not
-a trusted proxy.
+Write `key=by_ip`, or call it with options. Behind a proxy or load balancer, write `key=by_ip(trusted_proxies=...)`,
+or all clients share one counter. The client is then the rightmost forwarded address that is not a trusted proxy.
+"Proxies" in the manual (docs/guides/proxies.md) has the setting for each platform.
 
 Called with the framework's request, as in `by_ip(request)`, it returns the key as a string, for use in your own
 `key` or `skip` function: an IPv4 address, an IPv6 network such as `"2001:db8:1:2::/64"`, or `"unknown"`. Behind a
-proxy, keep `client_ip = by_ip(trusted_proxies=1)` and call `client_ip(request)`.
+proxy, keep `client_ip = by_ip(trusted_proxies=...)` and call `client_ip(request)`.
 
 Args:
     trusted_proxies: The number of proxies in front of the server, 0 to 255, or their networks, such as
@@ -179,6 +204,13 @@ class ByHeader(KeySource):
         self._header = Header(name)
 
     def __str__(self) -> str:
+        report_once(
+            f'wrong_result: by_header("{self.header_name}") was formatted as a string, which is the same for all '
+            f'clients. For the value of the header, write request.headers.get("{self.header_name}")'
+        )
+        return self._describe()
+
+    def _describe(self) -> str:
         return f"the header {self.header_name}"
 
     def missing_warning(self) -> str:
@@ -291,7 +323,7 @@ class ByAll(KeySource):
         self.is_async = any(source.is_async for source in sources)
 
     def __str__(self) -> str:
-        return " or ".join(str(source) for source in self._sources if not isinstance(source, ByIp))
+        return " or ".join(source._describe() for source in self._sources if not isinstance(source, ByIp))
 
     async def find(self, request: Request) -> Key | None:
         parts = []

@@ -15,7 +15,8 @@ from ._defaults.early_ends import EarlyEnds
 from ._function import Callback
 from ._limiters import Limiters, Policies
 from ._request import Request
-from ._rule import Rule, rule_of
+from ._rule import Rule
+from ._rule.build import rule_of
 from ._settling import check_true_cost
 from ._targets import FOR_NEW_LIMIT, check_limit
 from .exchange import Denial, Exchange, exchange_of
@@ -41,6 +42,9 @@ class RateLimit(Attachable):
 
     Without a `store`, each worker process has its own counters. With one, the limit fails open by default; set
     `on_store_error="local"` in production so that it still applies during an outage.
+
+    A route's limit takes neither the `key` nor the `store` of the application's limit. Create both from one `Limits` to
+    share them. Behind a proxy, see "Proxies" in the manual (docs/guides/proxies.md).
 
     Args:
         limit: A policy string such as `"100/minute"`, a `Policy` or a list of them, a `Limiter` or a `SharedLimiter`.
@@ -163,7 +167,7 @@ class RateLimit(Attachable):
 
     Examples:
         >>> from ratelimit.web import RateLimit, by_ip
-        >>> login = RateLimit("5/minute", key=by_ip(trusted_proxies=1), refund_if=lambda status: status < 400)
+        >>> login = RateLimit("5/minute", key=by_ip, refund_if=lambda status: status < 400)
         >>> RateLimit("5/fortnight")
         Traceback (most recent call last):
         ValueError: ...

@@ -38,5 +38,6 @@ def test_it_warns_once_and_names_both_headers(caplog):
             INTERFACES["asgi"]([limit], Request(PEER, lines))
     assert caplog.messages == [
         f"{CODE}: a request has x-real-ip but no x-forwarded-for, so the key is the peer's address. Set "
-        "forwarding_field to x-real-ip, beside trusted_proxies, only if your proxy overwrites that header"
+        "forwarding_field to x-real-ip, beside trusted_proxies, only if your proxy overwrites that header. "
+        'See "Proxies" in the manual (docs/guides/proxies.md)'
     ]

@@ -180,7 +180,8 @@ def test_a_first_denial_cannot_pass_for_a_right_password(kind: str, server: str,
     view, settings = async_login if kind == "async" else login, {}
     if kind == "no middleware":
         view, settings = RateLimit("9/day", name="view").django(login), {"MIDDLEWARE": []}
-    with warns(caplog, "wrong_result"), django_site(server, [path("", view)], **settings) as app:
+    codes = ["not_inherited", "wrong_result"] if kind == "stacked" else ["wrong_result"]
+    with warns(caplog, *codes), django_site(server, [path("", view)], **settings) as app:
         answers = [call(app) for _ in range(2)]
     assert [(answer.status, "retry-after" in dict(answer.headers)) for answer in answers] == [(429, True)] * 2
 

@@ -42,6 +42,8 @@ def effect_of(limit: "RateLimit", request: Request, is_default: bool) -> Effect:
 async def defer_default(default: "RateLimit", request: Request, exchange: Exchange) -> Denial | None:
     """Leaves a request to the limits of its route. Until it reaches one, the default stays in `exchange.replaced`."""
     route, rule = request.route(), default._rule
+    if rule.is_distributed():
+        exchange.distributed = rule
     if exchange.declined and are_all_declined(request, exchange):
         return await default._apply(request, exchange)
     if not (exchange.is_preview or (exchange.reached and is_any_reached(request, exchange))):

@@ -1,5 +1,6 @@
 """Applies one limit to one request, independently of the framework."""
 
+from functools import cached_property
 from typing import Any, TypeAlias, cast
 from weakref import WeakKeyDictionary
 
@@ -11,7 +12,7 @@ from ..._shared import SharedLimiter
 from ..._store import is_async
 from .._charges import Charge, Entry
 from .._function import Callback
-from .._limiters import RATE_OPTIONS, AnyLimiter, Limiters, has_async_client, in_use, only_counts
+from .._limiters import RATE_OPTIONS, AnyLimiter, Limiters, has_async_client, in_use, only_counts, policy_string_of
 from .._pending import current, is_pending
 from .._report import report_once, track_limiter
 from .._request import Request
@@ -21,6 +22,7 @@ from ..keys import by_ip, source_of
 from ..options import Options, functions_of, methods_of, refunds_of
 from .dry_run import DryRunLog, warn_of_shared_counters
 from .plan_warnings import check_chosen, check_failures_of, check_lockout, check_store_of
+from .store_warnings import is_zero, warn_of_missing_store
 
 AnyLimit: TypeAlias = AnyLimiter | Concurrency
 Attached: TypeAlias = tuple[AnyLimit, _Terms, bool]
@@ -59,6 +61,7 @@ class Rule:
         self._counts_preflight = options.get("count_preflight", False)
         self.dry_run = options.get("dry_run", False)
         self._has_seen_workers = False
+        self._has_seen_outer_store = False
         self._dry_run_log = DryRunLog()
         self.reported: set[str] = set()
         """The warnings that are logged once for each limit, because limits without a name have the same message."""
@@ -102,10 +105,13 @@ class Rule:
             attached = plan
             exchange.selected = plan[0]
         limiter, terms, is_shared = attached
-        if not self._has_seen_workers and not is_shared:
-            self._has_seen_workers = True
-            warn_of_workers()
+        if is_shared:
+            exchange.distributed = self
+        elif not self._has_seen_workers or (exchange.distributed and not self._has_seen_outer_store):
+            self._warn_of_processes(request, limiter, exchange.distributed)
+        exchange.keying = self
         key = await self.key.find(request) if self.key.is_awaited else self.key.find(request)
+        exchange.keying = None
         if key is None or (type(key) is tuple and None in key):
             return await self._decide_without_key(request, exchange, attached)
         if self.per_route:
@@ -153,6 +159,25 @@ class Rule:
             return None
         charge.state = "closed"
         return await self.deny(request, exchange, (terms, decision), key)
+
+    def _warn_of_processes(self, request: Request, limiter: AnyLimit, outer: "Rule | None") -> None:
+        if is_zero(limiter):
+            # A plan function may select another limit later.
+            if not self.has_plans:
+                self._has_seen_workers = True
+                self._has_seen_outer_store = True
+            return
+        self._has_seen_workers = True
+        warn_of_workers(request.has_other_workers())
+        if outer is not None:
+            self._has_seen_outer_store = True
+            warn_of_missing_store(self, outer)
+
+    def is_distributed(self) -> bool:
+        """Returns whether the limit's store is shared between processes, as far as that is known before a check."""
+        if self._attached:
+            return self._attached[2]
+        return self.limiters.options.get("store") not in (None, "memory://")
 
     def has_functions(self) -> bool:
         """Returns whether the application's functions determine how a request is counted."""
@@ -233,6 +258,13 @@ class Rule:
             return name
         return "default" if isinstance(self.limit, Callback) else own_name(self.limit) or "default"
 
+    @cached_property
+    def title(self) -> str:
+        """What a warning calls the limit: its name, or else its policy string."""
+        if name := self.options.get("name") or self.limiters.policy_string:
+            return name
+        return policy_string_of(self.limit) if isinstance(self.limit, Limiter) else self.name
+
     def name_of(self, limiter: AnyLimit, decision: Decision | None = None) -> str:
         """Returns the limit's name for a log, or with `names` that of the deciding policy."""
         if names := list(self.options.get("names", ())):
@@ -300,20 +332,6 @@ class Rule:
         if names:
             raise TypeError(f"{names[0]} is an async function, but {where} calls plain functions only")
 
-    def check_plan_options(self) -> None:
-        """Detects at startup what would fail when the plan function first returns a policy string."""
-        name = self.options.get("name")
-        try:
-            # With a store, this validates the URL by opening a limit named `NAME-probe`, which stays empty.
-            if only_counts(self.limiters.make("1/day", "-probe")):
-                self._require_no_refund()
-            self._terms("1/day", [] if name is None else [name])
-        except (TypeError, ValueError) as error:
-            if self.limiters.options.keys() & {"store", "lockout_ms"}:
-                raise
-            # Only a warning: the function may never return a policy string.
-            report_once(f"wrong_option: requests fail when {self.limit} returns a limit: {error}")
-
     def _read_plan(self, chosen: Any, method: str) -> "Attached | Rule | None":
         """Resolves the result of the plan function."""
         if chosen is None:
@@ -358,30 +376,6 @@ class Rule:
         rule = Rule(chosen.limit, chosen.limiters, cast(Options, {**inherited, **chosen.options, **over_group}))
         rule.of_group = rule.options.keys() - own - (chosen.options.keys() - chosen.of_group)
         return rule
-
-
-def rule_of(limit: Any, limiters: Limiters, options: Options) -> Rule:
-    """Builds the rule for the arguments of a `RateLimit`, and raises what its first request would raise."""
-    if isinstance(limit, Concurrency):
-        for name in rate_options(options):
-            raise TypeError(f"{name} does not apply to a concurrency limit; leave it out")
-        if limiters.options:
-            raise TypeError(f"limit is a Concurrency already, so give {' and '.join(limiters.options)} to it")
-        rule = Rule(limit, limiters, options)
-    elif isinstance(limit, (Limiter, SharedLimiter)):
-        if limiters.options:
-            named = [name for name in ("store", "lockout_ms") if name in limiters.options]
-            given = " and ".join(named or ["max_identities", "clock"])
-            raise TypeError(f"limit is a Limiter already, so give {given} to it")
-        rule = Rule(limit, limiters, options)
-    elif callable(limit):
-        rule = Rule(Callback("limit", limit), limiters, options)
-        rule.check_plan_options()
-    else:
-        rule = Rule(limiters.make(limit), limiters, options)
-    if isinstance(cost := options.get("cost"), int):
-        Limiter("1/day").peek("any", cost)
-    return rule
 
 
 def rate_options(options: Options) -> list[str]:

@@ -67,7 +67,7 @@ class Limits:
 
     Examples:
         >>> from ratelimit.web import Limits, by_ip
-        >>> limits = Limits(key=by_ip(trusted_proxies=1), on_store_error="local")
+        >>> limits = Limits(key=by_ip, on_store_error="local")
         >>> login = limits.limit("sliding 5/10m", name="login", methods=["POST"])
         >>> limits.configure(store="memory://")
         >>> limits.shared("3/hour", name="mail").allow("ada")

@@ -8,7 +8,8 @@ from ..._concurrency import Concurrency
 from ..._limiter import Limiter
 from ..._shared import SharedLimiter, shared
 from .._limiters import LIMITER_OPTIONS, RATE_OPTIONS, IdleLimiters, Limiters, Policies
-from .._rule import Rule, rule_of
+from .._rule import Rule
+from .._rule.build import rule_of
 from ..options import Options, check_options
 from ._handed_out import HandedOut
 from ._stores import Stores
