@@ -93,10 +93,16 @@ func (c *charge) deservesRefund(status int) bool {
 	return c.limit.options.RefundIf(status)
 }
 
-// revokeRefund charges refunded permits again, unless RefundIf accepts the final status too.
+// unknownStatus stands for a status that has bypassed our writer.
+const unknownStatus = -1
+
+// revokeRefund charges refunded permits again, unless the final status is known and RefundIf accepts it too.
 func (c *charge) revokeRefund(status int) {
 	// A limit that failed open took nothing.
-	if !c.isRefunded || c.decision.DecidedBy() == ratelimit.DecidedByNobody || c.deservesRefund(status) {
+	if !c.isRefunded || c.decision.DecidedBy() == ratelimit.DecidedByNobody {
+		return
+	}
+	if status != unknownStatus && c.deservesRefund(status) {
 		return
 	}
 	c.isRefunded = false
@@ -186,13 +192,27 @@ func (e *exchange) finish(header http.Header, status int) {
 		}
 		e.applyResponse(header, status)
 	case returned:
-		e.stage = finished
-		// RefundIf has seen 200 already, and never sees a denial. The request's context says nothing here: a timeout
-		// middleware cancels it as it returns.
-		if status != http.StatusOK && e.denial == nil {
-			for _, charge := range e.charges {
-				charge.revokeRefund(status)
-			}
+		e.applyLateStatus(status)
+	}
+}
+
+// finishUnseen is called before the framework writes a status. If that came through our writer, finish has seen it.
+func (e *exchange) finishUnseen() {
+	e.mutex.Lock()
+	defer e.mutex.Unlock()
+	if e.stage == returned {
+		e.applyLateStatus(unknownStatus)
+	}
+}
+
+// applyLateStatus corrects the refunds of a handler that has returned without writing.
+func (e *exchange) applyLateStatus(status int) {
+	e.stage = finished
+	// RefundIf has seen 200 already, and never sees a denial. The request's context says nothing here: a timeout
+	// middleware cancels it as it returns.
+	if status != http.StatusOK && e.denial == nil {
+		for _, charge := range e.charges {
+			charge.revokeRefund(status)
 		}
 	}
 }

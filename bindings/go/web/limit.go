@@ -47,10 +47,12 @@ type Options struct {
 	//
 	// A handler that returns without writing counts as 200. If outer code then writes a status that RefundIf rejects
 	// to the handler's ResponseWriter, as Echo does for an error, the refunded permits are charged again. Such a late
-	// status never causes a refund, and a write that bypasses that ResponseWriter is not seen.
+	// status never causes a refund. If Echo writes past that ResponseWriter, as under Echo 5's Gzip, the status is
+	// unknown, and the permits are always charged again.
 	//
-	// Other requests can take the refunded permits before they are charged again. To prevent that, wrap the outer code
-	// in a limit too: refunds wait for the outermost limit, which sees the final status.
+	// Wrap such outer code in a limit too: refunds wait for the outermost limit, which sees the final status. Without
+	// one, other requests can take the refunded permits before they are charged again. The limit can even be off,
+	// because any other write past the ResponseWriter is not seen, as under Echo 4's deprecated Timeout.
 	//
 	// To refund the status of http.TimeoutHandler, put that handler inside the limit.
 	RefundIf func(status int) bool
@@ -150,6 +152,7 @@ func (l *Limit) Handler(next http.Handler) http.Handler {
 		if !isInner {
 			e = &exchange{request: r.Context()}
 			r = r.WithContext(withExchange(r.Context(), e))
+			watchEcho(w, e)
 			w = wrap(&writer{ResponseWriter: w, exchange: e})
 		}
 		if l.decide(w, r, e) {
