@@ -23,13 +23,14 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 /** Two requests a day on each path, by the client's address: one path by Hono, the other by the plain handler. */
 const PROGRAM = `
   import { Hono } from "hono";
-  import { rateLimit as onHono } from "ratelimit-rs/hono";
+  import { byIp, rateLimit as onHono } from "ratelimit-rs/hono";
   import { decisions, rateLimit } from "ratelimit-rs/fetch";
   const app = new Hono();
+  app.all("/address", (context) => context.json([byIp()(context), byIp()(context.req.raw, context.env)]));
   app.all("/hono", onHono("sliding 2/day"), (context) => context.text("hello"));
   const plain = rateLimit("sliding 2/day")((request) => new Response("limits: " + decisions(request).length));
   const fetch = (request, ...others) =>
-    new URL(request.url).pathname === "/hono" ? app.fetch(request, ...others) : plain(request, ...others);
+    new URL(request.url).pathname === "/plain" ? plain(request, ...others) : app.fetch(request, ...others);
 `;
 
 /** Asks with headers that claim other addresses: they must not matter. */
@@ -70,6 +71,7 @@ for (const [name, serve, ...command] of [
     const server = spawn(join(modules, ".bin", runtime), [...flags, file], { cwd: folder, stdio: ["ignore", "pipe", "inherit"] });
     try {
       const [port] = await once(createInterface(server.stdout), "line");
+      assert.equal((await ask(Number(port), "/address")).body, '["127.0.0.1","127.0.0.1"]');
       await expectLimits(async (path, headers) => {
         const { status, headers: fields } = await ask(Number(port), path, { headers });
         assert.ok(status === 429 || fields["content-type"].startsWith("text/plain"), "a copy keeps the default type");

@@ -248,3 +248,17 @@ test("a reply that comes after its request has ended is read, so a slow store do
   await until(() => worker.json("/release"), (messages) => messages.filter((name) => name === "release").length === 3);
   assert.deepEqual(await statuses(), [200, 200, 200]);
 });
+
+test("a worker reads its client's address without nodejs_compat, and is not told to declare a proxy", async (context) => {
+  const worker = await startWorker(context, `import { Hono } from "hono";
+    import { onWarning } from "ratelimit-rs";
+    import { byIp, rateLimit } from "ratelimit-rs/hono";
+    const warnings = [];
+    onWarning(({ code }) => warnings.push(code));
+    const clientIp = byIp();
+    const report = (context) => context.json([clientIp(context), clientIp(context.req.raw), ...warnings]);
+    export default new Hono().get("/", rateLimit("sliding 5/hour"), report);`);
+  // Cloudflare sends a worker these two headers, and no X-Forwarded-For.
+  const headers = { "cf-connecting-ip": "2001:db8:1:2::7", "x-real-ip": "2001:db8:1:2::7" };
+  assert.deepEqual(await worker.json("/", { headers }), ["2001:db8:1:2::/64", "2001:db8:1:2::/64"]);
+});

@@ -15,7 +15,7 @@ const STRICT = ["--ignoreConfig", "--strict", "--exactOptionalPropertyTypes", "-
 
 for (const [flags, names] of [
   [["--types", "", "--skipDefaultLibCheck"], ["program", "quotas", "edge", "usage", "held", "clocks", "pacing", "helpers", "own-database"]],
-  [["--types", "node", "--skipLibCheck"], ["web", "metrics", "web-settle", "commands", "errors", "web-entries", "web-migration", "web-fastify", "warnings", "concurrency"]],
+  [["--types", "node", "--skipLibCheck"], ["web", "metrics", "web-settle", "commands", "errors", "web-entries", "web-migration", "web-fastify", "warnings", "concurrency", "web-client-ip"]],
 ]) {
   test(`the released programs compile: ${names.join(", ")}`, async (context) => {
     node(join(modules, "typescript/bin/tsc"), ...STRICT, ...flags, ...names.map((name) => `${name}.mts`));

@@ -122,12 +122,7 @@ const ERRORS = {
   ],
   'write key: byIp({ trustedProxies: ["10.0.0.0/8"] })': [() => forKoa(ONE, { trustedProxies: ["10.0.0.0/8"] })],
   'write key: byIp({ forwardingField: "x-real-ip" })': [() => forHono(ONE, { forwardingField: "x-real-ip" })],
-  "byIp({ trustedProxies: 1 })": [
-    () => rateLimit(ONE, { trustProxy: true }),
-    () => rateLimit(ONE, { trustedProxies: true }),
-    () => rateLimit(ONE, { trusted_proxies: 1 }),
-    () => byIp(1),
-  ],
+  "byIp({ trustedProxies: 1 })": [() => byIp(1)],
   'Write new Limiter("100/minute")': [
     () => new Limiter(100, 60),
     () => new Limiter("100", "60"),
@@ -137,6 +132,11 @@ const ERRORS = {
   'Write byHeader("x-api-key")': [(context) => send.express(context, rateLimit(ONE, { key: byHeader }))],
   'Write { key: byHeader("x-token") }': [() => rateLimit(ONE, byHeader("x-token"))],
   "request.user?.id ?? byIp()": [(context) => send.express(context, rateLimit(ONE, { key: () => byIp }))],
+  "write key: byIp({ trustedProxies: … })": [
+    () => rateLimit(ONE, { trustProxy: true }),
+    () => rateLimit(ONE, { trustedProxies: true }),
+    () => rateLimit(ONE, { trusted_proxies: 1 }),
+  ],
   "skip: (request) =>": [() => rateLimit(ONE, { whitelist: [] }), () => rateLimit(ONE, { skip: ["203.0.113.7"] })],
 };
 
