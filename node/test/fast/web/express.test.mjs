@@ -84,7 +84,21 @@ test("a handler that calls next lets the request pass", async (context) => {
 test("an IPv4 address has the same key with and without a port, which only the engine parses", () => {
   const octets = [...Array(300).keys(), "", "00", "01", "010", "1000", "1.", "1.1", "a"];
   const addresses = octets.flatMap((octet) => [`${octet}.2.3.4`, `1.2.${octet}.4`, `1.2.3.${octet}`]);
-  for (const ip of [...addresses, "1.2.3", "1234"]) assert.equal(ours.ipKeyGenerator(ip), ours.ipKeyGenerator(`${ip}:80`), ip);
+  const keyOf = (ip) => ours.byIp()({ ip, headers: {} });
+  for (const ip of [...addresses, "1.2.3", "1234"]) assert.equal(keyOf(ip), keyOf(`${ip}:80`), ip);
+  expectWarnings(/^unknown_peer/);
+});
+
+test("ipKeyGenerator returns other strings unchanged, except a list that ends in an address", () => {
+  for (const id of ["user-7", "1234", "Lovelace, Ada", "203.0.113.9,ada", "unknown"]) {
+    assert.deepEqual([ours.ipKeyGenerator(id), theirs.ipKeyGenerator(id)], [id, id]);
+  }
+  for (const missing of ["", undefined, null]) assert.equal(ours.ipKeyGenerator(missing), "unknown");
+  expectWarnings();
+  for (const list of ["192.0.2.1, 203.0.113.9", "forged,2001:db8::1", "forged, 203.0.113.9:443, ", ", 203.0.113.9"]) {
+    assert.equal(ours.ipKeyGenerator(list), "unknown");
+  }
+  expectWarnings(/^unknown_peer: ipKeyGenerator got a list.*byIp/);
 });
 
 test("resetKey takes request.ip, and ipKeyGenerator gives the same keys", async (context) => {
