@@ -1,6 +1,6 @@
 // What the other entry points need from this package. `index.ts` exports it under one non-public name, so that
 // middleware and the program's own limiters run on the same engine.
-export { countsOnly, isOwn, isShared, maxHoldMs, originalOf, sharesCounters, undo } from "./limiter/any-limiter.js";
+export { countsOnly, isDistributed, isOwn, isShared, maxHoldMs, originalOf, sharesCounters, undo } from "./limiter/any-limiter.js";
 export { attached } from "./attached.js";
 export { registerCopy } from "./copies.js";
 export { callAsync, PendingCall, result } from "./time/calls.js";

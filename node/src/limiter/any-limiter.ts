@@ -10,6 +10,12 @@ export function isShared(limiter: unknown): boolean {
   return countsOf(limiter)?.traits.store !== undefined;
 }
 
+/** Returns whether other processes can see the limiter's counters. */
+export function isDistributed(limiter: unknown): boolean {
+  const store = countsOf(limiter)?.traits.store;
+  return store !== undefined && store !== "memory";
+}
+
 /** Returns whether the limiter's store is an increment function, which cannot refund. */
 export function countsOnly(limiter: unknown): boolean {
   return countsOf(limiter)?.traits.store === "counter";

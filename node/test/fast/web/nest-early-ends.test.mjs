@@ -99,7 +99,7 @@ test("with an increment function, a denial ends when the count is removed", asyn
   await run("end 401", "end 401", "denied");
   count = 0;
   await run("served", "served", "served");
-  expectWarnings();
+  expectWarnings(/^not_inherited: .*has no store/);
 });
 
 test("SkipRateLimit beside the route's limit turns the count off", async (context) => {

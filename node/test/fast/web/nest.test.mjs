@@ -4,6 +4,7 @@ import { APP_FILTER, APP_GUARD, NestFactory } from "@nestjs/core";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { shared } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { RateLimit, RateLimitException, RateLimitModule, SkipRateLimit, rateLimit } from "ratelimit-rs/nest";
 import { served, statuses } from "../../support/servers.mjs";
@@ -51,6 +52,11 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
     controllers: [["a"], ["b"], ["c", "own"], ["d", "own"]].map(([path, own]) =>
       controller({ [path]: [] }, RateLimit("sliding 9/day", own && { name: own }))),
   }, { a: [200, 200], b: [200, 200], c: [200], d: [200] }, /^shared_counters: .*"Routes".*Give each @RateLimit a name/);
+
+  each("a decorator cannot inherit the store of the module's limiter, and warns", {
+    imports: [RateLimitModule.forRoot(shared("9/day", { name: "site", store: () => 1 }))],
+    controllers: [controller({ a: [RateLimit(ONE)] })],
+  }, { a: [200, 429] }, /^not_inherited: the limit "sliding 1\/day" has no store.*"site"/);
 
   for (const hasModule of [true, false]) {
     each(`a route's decorators replace its controller's, ${hasModule ? "with" : "without"} the module`, {

@@ -92,6 +92,8 @@ test("a worker of node:cluster reports once that each process counts for itself"
     import { onWarning } from "ratelimit-rs";
     import { rateLimit } from "ratelimit-rs/express";
     onWarning(({ code, message }) => code === "native_unavailable" || console.log(cluster.isWorker, code, message.includes("a path")));
+    rateLimit("0/day");
+    if (cluster.isWorker) console.log("a limit of zero does not warn");
     rateLimit("1/s");
     rateLimit("1/s");
     if (cluster.isPrimary) cluster.fork();
@@ -103,7 +105,7 @@ test("a worker of node:cluster reports once that each process counts for itself"
     // The file store needs the addon and Linux.
     for (const [options, advisesPath] of [[[], process.platform === "linux"], [["--no-addons"], false]]) {
       const said = execFileSync(process.execPath, [...options, file], { encoding: "utf8" });
-      assert.equal(said, `true split_over_workers ${advisesPath}\n`);
+      assert.equal(said, `a limit of zero does not warn\ntrue split_over_workers ${advisesPath}\n`);
     }
   } finally {
     rmSync(file);
