@@ -6,7 +6,7 @@ export { registerCopy } from "./copies.js";
 export { callAsync, PendingCall, result } from "./time/calls.js";
 export { Counts, countsOf } from "./limiter/counts.js";
 export { engine, hot, platform } from "./engine/engine.js";
-export { asWritten, checkOptions, misuse, requireOptions, show, wrongType } from "./engine/error.js";
+export { asWritten, checkOptions, isInstance, misuse, requireOptions, show, wrongType } from "./engine/error.js";
 export { client, headerKey, makeClient, missingKey, refunds, respond, template, termsOf } from "./http.js";
 export { pack, readKey } from "./engine/key.js";
 export { Limiter } from "./limiter/limiter.js";

@@ -100,6 +100,15 @@ test("Koa: a Retry-After that onDenied sets before it throws, or on the error, i
   }
 });
 
+test("Koa: an SDK's error keeps its Headers", async (context) => {
+  const headers = new Headers({ "x-request-id": "7" });
+  const error = Object.assign(new Error("upstream"), { headers });
+  const app = await start(context, "Koa", () => [{ path: "/", limits: [["sliding 1/day"]], answer: () => Promise.reject(error) }]);
+  assert.equal((await app.ask("/")).status, 500);
+  assert.equal(error.headers, headers);
+  assert.deepEqual([...headers], [["x-request-id", "7"]]);
+});
+
 const APPENDING = {
   "Express 4": (_, response) => response.append("Retry-After", "7").send("later"),
   "Express 5": (_, response) => response.appendHeader("Retry-After", "7").end("later"),
