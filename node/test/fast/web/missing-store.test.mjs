@@ -46,6 +46,18 @@ for (const name of Object.keys(frameworks)) {
   });
 }
 
+test("Fastify: a plan's view warns only of a store that the route itself was given", async () => {
+  const quota = new Limiter("sliding 9/day");
+  const limit = () => quota.withLimits(FIVE);
+  const app = await Fastify().register(rateLimit, { limit: "999/day", ...inStore(), onStoreError: "local" });
+  app.get("/inherited", { config: { rateLimit: { limit } } }, async () => "hello");
+  app.get("/own", { config: { rateLimit: { limit, store: "memory://" } } }, async () => "hello");
+  await app.inject("/inherited");
+  expectWarnings();
+  await app.inject("/own");
+  expectWarnings(/^ignored_option: store/);
+});
+
 test("Fastify: a route that inherits the store does not warn", async () => {
   const app = await Fastify().register(rateLimit, { limit: "999/day", ...inStore() });
   app.get("/", { config: { rateLimit: FIVE } }, async () => "hello");

@@ -4,7 +4,7 @@ import { APP_FILTER, APP_GUARD, NestFactory } from "@nestjs/core";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { shared } from "ratelimit-rs";
+import { Limiter, shared } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { RateLimit, RateLimitException, RateLimitModule, SkipRateLimit, rateLimit } from "ratelimit-rs/nest";
 import { served, statuses } from "../../support/servers.mjs";
@@ -57,6 +57,19 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
     imports: [RateLimitModule.forRoot(shared("9/day", { name: "site", store: () => 1 }))],
     controllers: [controller({ a: [RateLimit(ONE)] })],
   }, { a: [200, 429] }, /^not_inherited: the limit "sliding 1\/day" has no store.*"site"/);
+
+  for (const [ofModule, ofRoute] of [[{ onStoreError: "local" }, {}], [{}, { onStoreError: "deny" }]]) {
+    each(`a decorator counts in memory if the module's store is undefined, with ${JSON.stringify(ofRoute)}`, {
+      imports: [RateLimitModule.forRootAsync({ useFactory: () => ({ limit: TWO, name: "site", store: undefined, ...ofModule }) })],
+      controllers: [controller({ a: [RateLimit(ONE, ofRoute)] })],
+    }, { a: [200, 429] });
+  }
+
+  const quota = new Limiter(TWO);
+  each("a plan's view does not warn of the store that its route inherits", {
+    imports: [RateLimitModule.forRoot(TWO, { name: "site", store: "memory://", onStoreError: "local" })],
+    controllers: [controller({ a: [RateLimit(() => quota.withLimits(ONE))] })],
+  }, { a: [200, 429] });
 
   for (const hasModule of [true, false]) {
     each(`a route's decorators replace its controller's, ${hasModule ? "with" : "without"} the module`, {

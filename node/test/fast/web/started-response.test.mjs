@@ -148,9 +148,28 @@ test("Nest: after an early acknowledgement, only an allowed request runs", async
   assert.equal(handle.mock.callCount(), 2);
 });
 
-for (const name of ["Express", "Koa"]) {
-  const endWith = (status) => (response) => response.writeHead(status).end();
+const endWith = (status) => (response) => response.writeHead(status).end();
 
+for (const name of ["Express", "Koa", "Nest on Express", "Nest on Fastify"]) {
+  test(`${name}: acknowledged work runs under a concurrency limit after its client has left`, async (context) => {
+    const jobs = concurrency(1);
+    let closed;
+    function before(response) {
+      closed = once(response.socket, "close");
+      endWith(202)(response);
+    }
+    const handle = context.mock.fn();
+    const limit = { limit: jobs, key: () => closed.then(key) };
+    const app = await served(context, await SERVERS[name](before, [limit], handle));
+    await app.ask("/", { headers: ["connection", "close"] });
+    await closed;
+    await nextTurn();
+    assert.equal(handle.mock.callCount(), 1);
+    assert.equal(await jobs.inFlight("ada"), 0);
+  });
+}
+
+for (const name of ["Express", "Koa"]) {
   test(`${name}: after an early acknowledgement, only an allowed request runs`, async (context) => {
     for (const [status, options, runs] of [
       [202, {}, 2],
@@ -169,23 +188,6 @@ for (const name of ["Express", "Koa"]) {
       for (let sent = 0; sent < 3; sent++) assert.equal((await app.ask("/")).status, status);
       assert.equal(handle.mock.callCount(), runs, `${status} ${Object.keys(options)}`);
     }
-  });
-
-  test(`${name}: acknowledged work runs under a concurrency limit after its client has left`, async (context) => {
-    const jobs = concurrency(1);
-    let closed;
-    function before(response) {
-      closed = once(response.socket, "close");
-      endWith(202)(response);
-    }
-    const handle = context.mock.fn();
-    const limit = { limit: jobs, key: () => closed.then(key) };
-    const app = await served(context, SERVERS[name](before, [limit], handle));
-    await app.ask("/", { headers: ["connection", "close"] });
-    await closed;
-    await nextTurn();
-    assert.equal(handle.mock.callCount(), 1);
-    assert.equal(await jobs.inFlight("ada"), 0);
   });
 
   test(`${name}: a success that ends during the check stops the handler`, async (context) => {
