@@ -108,3 +108,22 @@ test("a middleware on memory:// follows its clock, with a plan too", async () =>
     }
   }
 });
+
+test("a plan whose limit is changed in place follows the change, and an unchanged one keeps its counters", async () => {
+  const policy = { algorithm: "sliding_window", limit: 1, windowMs: 86_400_000 };
+  for (const [plan, setCount] of [
+    [{ limit: ONCE }, (plan, count) => (plan.limit = `sliding ${count}/day`)],
+    [{ max: 1, windowMs: 1000, clock: () => 0 }, (plan, count) => (plan.max = count)],
+    [{ limit: [policy] }, (_, count) => (policy.limit = count)],
+  ]) {
+    function* changing() {
+      for (const count of [1, 1, 2, 2, 2, 1]) {
+        setCount(plan, count);
+        yield plan;
+      }
+    }
+    assert.deepEqual(await statusesOf(changing()), [200, 429, 200, 200, 429, 429]);
+  }
+  const nested = { limit: () => ONCE };
+  assert.deepEqual(await statusesOf([nested, nested]), [200, 429]);
+});
