@@ -74,6 +74,34 @@ test("the plugin starts with a count, with the advised spelling, and with any st
   assert.equal((await respond({ max: "Infinity" })).statusCode, 200);
 });
 
+test("a fraction as max is rounded down, to at least 1", async () => {
+  for (const [max, count] of [
+    [14 / 3, 4],
+    [0.5, 1],
+    [0, 0],
+    [async () => 4.9, 4],
+  ]) {
+    const shown = `"default";q=${count};w=60`;
+    assert.deepEqual([await policyOf({ max }), await policyOf({ max: 9 }, { max })], [shown, shown]);
+  }
+  expectWarnings();
+});
+
+test("NaN as max or timeWindow counts as absent, and warns", async () => {
+  assert.equal(await policyOf({ max: NaN }), '"default";q=1000;w=60');
+  assert.equal(await policyOf({ max: 4, timeWindow: NaN }), '"default";q=4;w=60');
+  assert.equal(await policyOf({ max: 4 }, { max: NaN, timeWindow: "1 hour" }), SHOWN);
+  expectWarnings(/max of the plugin .*NaN/, /timeWindow of the plugin .*NaN/, /max of GET \/ .*NaN/);
+});
+
+test("an empty max is accepted if its limit is turned off", async () => {
+  for (const own of [undefined, { timeWindow: 1000 }, { max: "" }]) {
+    assert.equal(await policyOf({ max: "", enabled: false }, own), undefined);
+  }
+  assert.equal(await policyOf({ max: 4 }, { max: "", enabled: false }), undefined);
+  expectWarnings();
+});
+
 test("a policy string is not left to @fastify/rate-limit", async () => {
   assert.equal(await policyOf({}, { max: HOURLY }, await Fastify().register(oldPlugin)), SHOWN);
 });
