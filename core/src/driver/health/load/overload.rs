@@ -146,3 +146,136 @@ impl Overload {
         self.period.note_late_reply(wave.latency_ms);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Admitted, Overload, Wave};
+
+    const DEADLINE_MS: u64 = 1_200;
+
+    /// Returns a wave with a backlog of 900. From the deadline on, its four replies are late.
+    fn wave(began_ms: u64, latency_ms: u64) -> Wave {
+        let late_replies = if latency_ms >= DEADLINE_MS { 4 } else { 0 };
+        Wave { began_ms, latency_ms, late_replies, backlog: 900, deadline_ms: DEADLINE_MS, ..Wave::default() }
+    }
+
+    fn after(mut overload: Overload, waves: &[Wave]) -> Overload {
+        for wave in waves {
+            overload.observe(wave, true);
+        }
+        overload
+    }
+
+    /// Returns an overload that started at 100 ms with a latency of 1,500 ms, and has had a quick wave since.
+    fn overloaded() -> Overload {
+        after(Overload::default(), &[wave(0, 1_200), wave(100, 1_500), wave(200, 10)])
+    }
+
+    /// The end and the cap of `overloaded`.
+    const END_MS: u64 = 100 + 3 * DEADLINE_MS;
+    const CAP_MS: u64 = 100 + 30 * DEADLINE_MS;
+
+    /// Returns when shedding ends if nothing else happens, or 0 if there is no period.
+    fn end_ms(overload: &Overload) -> u64 {
+        (0..100 * DEADLINE_MS).find(|&now_ms| !overload.applies_to(None, DEADLINE_MS, now_ms)).unwrap()
+    }
+
+    fn time_out(overload: &mut Overload, now_ms: u64) {
+        let sent_ms = now_ms - DEADLINE_MS;
+        let request = Admitted {
+            number: 1,
+            send_until_ms: now_ms,
+            backlog: 900,
+            sent_ms,
+            deadline_ms: DEADLINE_MS,
+            key_hash: None,
+        };
+        overload.timed_out(&request, now_ms);
+    }
+
+    /// Returns when shedding ends if requests keep timing out.
+    fn cap_ms(mut overload: Overload) -> u64 {
+        for deadlines in 1..50 {
+            time_out(&mut overload, deadlines * DEADLINE_MS);
+        }
+        end_ms(&overload)
+    }
+
+    #[test]
+    fn eight_late_replies_in_a_row_start_the_period_if_their_latency_grows() {
+        let end_after = |waves: &[Wave]| end_ms(&after(Overload::default(), waves));
+        let (first, grown) = (wave(0, 1_200), wave(100, 1_351));
+        assert_eq!(end_after(&[first, grown]), 100 + 3 * DEADLINE_MS);
+        assert_eq!(end_after(&[first, wave(100, 1_350)]), 0, "jitter");
+        assert_eq!(end_after(&[first, Wave { late_replies: 3, ..grown }]), 0, "a blip");
+        assert_eq!(end_after(&[first, wave(50, 1_199), grown]), 0, "two streaks");
+    }
+
+    #[test]
+    fn two_deadlines_of_late_replies_start_the_period_once() {
+        let steady = after(Overload::default(), &[wave(0, 1_500), wave(2_399, 1_500)]);
+        assert_eq!(end_ms(&steady), 0);
+        let tried = after(steady, &[wave(2_400, 1_500)]);
+        assert_eq!(end_ms(&tried), 2_400 + 3 * DEADLINE_MS);
+        assert_eq!(cap_ms(after(tried, &[wave(5_000, 1_500)])), 2_400 + 30 * DEADLINE_MS);
+    }
+
+    #[test]
+    fn another_streak_renews_the_end_and_the_cap() {
+        let overload = after(overloaded(), &[wave(1_900, 1_200), wave(2_000, 1_500)]);
+        assert_eq!(end_ms(&overload), 2_000 + 3 * DEADLINE_MS);
+        assert_eq!(cap_ms(overload), 2_000 + 30 * DEADLINE_MS);
+    }
+
+    #[test]
+    fn a_high_latency_that_lasts_moves_the_end_up_to_the_cap() {
+        let end_after = |waves: &[Wave]| end_ms(&after(overloaded(), waves));
+        assert_eq!(end_after(&[wave(1_000, 800), wave(1_400, 800)]), 1_400 + 3 * DEADLINE_MS);
+        assert_eq!(end_after(&[wave(1_000, 800), wave(1_399, 800)]), END_MS, "a burst");
+        assert_eq!(end_after(&[wave(1_000, 800), wave(CAP_MS - 1, 800)]), CAP_MS);
+    }
+
+    #[test]
+    fn a_timeout_moves_the_end_up_to_the_cap() {
+        let mut overload = overloaded();
+        time_out(&mut overload, 2_000);
+        assert_eq!(end_ms(&overload), 2_000 + 3 * DEADLINE_MS);
+        assert_eq!(cap_ms(overload), CAP_MS);
+    }
+
+    #[test]
+    fn a_high_latency_that_lasts_renews_the_cap_while_most_checks_are_shed() {
+        for (shed, expected_cap_ms) in [(2, CAP_MS), (3, 1_400 + 30 * DEADLINE_MS)] {
+            let mut overload = overloaded();
+            overload.count_check(false);
+            for _ in 0..shed {
+                overload.count_check(true);
+            }
+            let overload = after(overload, &[wave(1_000, 800), wave(1_400, 800)]);
+            assert_eq!(end_ms(&overload), 1_400 + 3 * DEADLINE_MS);
+            assert_eq!(cap_ms(overload), expected_cap_ms, "{shed} shed for one admitted");
+        }
+    }
+
+    #[test]
+    fn a_high_latency_with_a_much_shorter_backlog_ends_the_period_at_once() {
+        let end_after =
+            |backlog, latency_ms| end_ms(&after(overloaded(), &[Wave { backlog, ..wave(300, latency_ms) }]));
+        assert_eq!(end_after(299, 2_000), 0);
+        assert_eq!(end_after(300, 2_000), END_MS, "a third of the backlog");
+        assert_eq!(end_after(199, 1_000), 0);
+        assert_eq!(end_after(200, 1_000), END_MS, "a third of the throughput");
+        assert_eq!(end_after(1, 799), END_MS, "shedding has helped");
+    }
+
+    #[test]
+    fn the_period_ends_after_three_deadlines_without_a_sign_of_a_queue() {
+        let mut overload = after(overloaded(), &[wave(1_000, 799), wave(2_000, 799)]);
+        // A high latency is no such sign if the server has never been faster.
+        overload.observe(&wave(2_500, 800), false);
+        overload.observe(&wave(3_500, 800), false);
+        assert_eq!(end_ms(&overload), END_MS);
+        time_out(&mut overload, END_MS);
+        assert_eq!(end_ms(&overload), END_MS, "a timeout resumes no period");
+    }
+}
