@@ -10,8 +10,6 @@ pub(super) const MAX_FAILURES: u32 = 5;
 pub(super) struct Evidence {
     /// The store has reported work that holds up all calls, such as a cluster's leader election.
     pub(super) is_preparing: bool,
-    /// A recent reply took longer than the call's deadline.
-    pub(super) is_slow: bool,
     /// The failures since the last reply.
     pub(super) failures: u32,
     /// A request has timed out, and the server has sent no reply for as long as the call's deadline.
@@ -37,11 +35,8 @@ pub(super) enum Scope {
 /// The state of a circuit breaker. Any reply of the server ends the four open states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BreakerState {
-    /// Requests are sent. A deadline without any reply opens the breaker.
+    /// Requests are sent. Failures open the breaker, and so does a timeout, which `Health::explain` defines.
     Closed,
-    /// Closed, but replies have been late. `Health::explain` then takes a missed deadline for a timeout only after
-    /// 10 seconds without a reply. Failures still open the breaker.
-    Slow,
     /// Closed for as long as the store reports that it is preparing. Nothing opens the breaker meanwhile.
     Busy,
     /// The server has failed. Requests fail at once with an error, so `on_store_error` applies.
@@ -62,7 +57,7 @@ impl Evidence {
         if self.is_preparing {
             BreakerState::Busy
         } else if !has_failed || self.scope == Scope::OtherKeys {
-            if self.is_slow { BreakerState::Slow } else { BreakerState::Closed }
+            BreakerState::Closed
         } else if self.is_stale {
             BreakerState::Stale
         } else if self.is_weak {
@@ -77,13 +72,12 @@ impl Evidence {
 
 #[cfg(test)]
 mod tests {
-    use super::BreakerState::{Busy, Closed, Open, OpenForKey, Slow, Stale, Unproven};
+    use super::BreakerState::{Busy, Closed, Open, OpenForKey, Stale, Unproven};
     use super::Evidence;
     use super::Scope::{AllKeys, OtherKeys, ThisKey};
 
     const HEALTHY: Evidence = Evidence {
         is_preparing: false,
-        is_slow: false,
         failures: 0,
         has_timed_out: false,
         scope: AllKeys,
@@ -100,13 +94,10 @@ mod tests {
             (Evidence { failures: 4, ..HEALTHY }, Closed),
             (REFUSING, Open),
             (HUNG, Open),
-            // A distant or overloaded server, and the same one after 10 seconds without a reply.
-            (Evidence { is_slow: true, ..HEALTHY }, Slow),
-            (Evidence { is_slow: true, ..HUNG }, Open),
             // A cluster that elects a leader.
             (Evidence { is_preparing: true, ..HEALTHY }, Busy),
             (Evidence { is_preparing: true, ..REFUSING }, Busy),
-            (Evidence { is_preparing: true, is_slow: true, ..HUNG }, Busy),
+            (Evidence { is_preparing: true, ..HUNG }, Busy),
             // One dead shard behind the user's client.
             (Evidence { scope: ThisKey, ..REFUSING }, OpenForKey),
             (Evidence { scope: ThisKey, failures: 1, ..HEALTHY }, Closed),
