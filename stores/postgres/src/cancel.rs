@@ -1,10 +1,10 @@
 //! Cancels a statement. A server does not notice a closed socket while it waits for a lock or a synchronous standby, so
 //! the session would stay.
 
+use crate::connect::route::Route;
+use crate::connect::stream::{Negotiated, Stream};
+use crate::connect::tls::Security;
 use crate::errors::convert;
-use crate::route::Route;
-use crate::stream::{Negotiated, Stream};
-use crate::tls::Security;
 use ratelimit_shared::net::connect_tcp;
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};

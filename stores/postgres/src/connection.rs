@@ -1,11 +1,11 @@
 //! A connection that has logged in, and runs statements.
 
 use crate::cancel::{cancel, process_id};
+use crate::connect::route::Route;
+use crate::connect::stream::Stream;
+use crate::connect::target::Target;
 use crate::message::{Message, Prepared};
-use crate::pending::Target;
-use crate::route::Route;
 use crate::row::{Row, last_row};
-use crate::stream::Stream;
 use crate::url::Url;
 use crate::wire::{Request, Response, Wire};
 use ratelimit_shared::net::{LastUse, within};

@@ -1,19 +1,19 @@
 //! What a process has learned about a URL. It outlives the store, which is dropped when no limiter has used it lately.
 
-use crate::logins::Logins;
-use crate::pending::PendingLogins;
+use crate::connect::logins::Logins;
+use crate::connect::pending::PendingLogins;
+use crate::local::Local;
 use crate::tables::Tables;
-use ratelimit_shared::PerProcess;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8};
-use std::sync::{Arc, Mutex, PoisonError};
 
 /// A URL with a rotating token is a new one each time. Above this many, the URLs without a store are forgotten.
 const MAX_URLS: usize = 1_000;
 
 /// By the URL's hash, so that no password stays in memory.
-static HISTORIES: Local<BTreeMap<[u8; 32], Arc<History>>> = Local(PerProcess::new());
+static HISTORIES: Local<BTreeMap<[u8; 32], Arc<History>>> = Local::new();
 
 #[derive(Default)]
 pub(crate) struct History {
@@ -35,20 +35,5 @@ impl History {
             }
             history
         })
-    }
-}
-
-/// A value behind a lock. The child of a fork starts with a new one, because another thread may have held the lock.
-pub(crate) struct Local<T>(PerProcess<Mutex<T>>);
-
-impl<T> Default for Local<T> {
-    fn default() -> Local<T> {
-        Local(PerProcess::new())
-    }
-}
-
-impl<T: Default> Local<T> {
-    pub(crate) fn with<R>(&self, run: impl FnOnce(&mut T) -> R) -> R {
-        run(&mut self.0.get(Mutex::default).lock().unwrap_or_else(PoisonError::into_inner))
     }
 }

@@ -4,7 +4,6 @@
 
 #![forbid(unsafe_code)]
 
-mod auth;
 mod batch;
 mod call;
 mod cancel;
@@ -13,25 +12,19 @@ mod connection;
 mod context;
 mod counts;
 mod errors;
-mod handshake;
 mod history;
 #[doc(hidden)]
 pub mod inspect;
 mod link;
-mod logins;
+mod local;
 mod message;
 mod parameters;
-mod pending;
 mod preparing;
 mod protections;
-mod readings;
-mod route;
 mod row;
 mod scan;
 mod sql;
-mod stream;
 mod tables;
-mod tls;
 mod url;
 mod wire;
 mod worker;

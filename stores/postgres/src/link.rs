@@ -1,7 +1,7 @@
 //! The channel from a store's limiters to its worker. The child of a fork gets its own.
 
 use crate::call::Call;
-use crate::connect::{self, Proof};
+use crate::connect::connector::{self, Proof};
 use crate::connection::Connection;
 use crate::context::Context;
 use crate::history::History;
@@ -40,7 +40,7 @@ impl Link {
 
     /// Opens a connection beside the worker's.
     pub(crate) async fn connect(&self, timeout_ms: u64) -> io::Result<Connection> {
-        within(timeout_ms, connect::open(&self.url, &self.history, 0, Proof::Query, DEFAULT_DEADLINE_MS)).await
+        within(timeout_ms, connector::open(&self.url, &self.history, 0, Proof::Query, DEFAULT_DEADLINE_MS)).await
     }
 
     /// Queues a call.

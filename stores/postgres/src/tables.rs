@@ -2,7 +2,7 @@
 
 use crate::connection::Connection;
 use crate::errors::{MISSING_TABLE, VANISHED, not_created, with_code};
-use crate::history::Local;
+use crate::local::Local;
 use crate::row::Row;
 use crate::sql::{self, DATABASE_ID, IS_RESTORING};
 use crate::url::Url;

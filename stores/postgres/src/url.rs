@@ -1,9 +1,9 @@
 //! The servers, credentials and options of a URL.
 
-use crate::auth::RequiredAuth;
+use crate::connect::auth::RequiredAuth;
+use crate::connect::tls::Security;
 use crate::parameters::{Parameters, Reading, SUBJECT, as_boolean, invalid};
 use crate::protections;
-use crate::tls::Security;
 use ratelimit_shared::OpenError;
 use ratelimit_shared::net::File;
 use std::sync::Arc;

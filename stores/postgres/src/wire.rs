@@ -3,9 +3,9 @@
 //! tokio-postgres only logs in. It would follow each prepared statement with a `Sync`, for which the server sends a
 //! packet, and its statement names collide between processes behind a pooler.
 
+use crate::connect::stream::Stream;
 use crate::errors::with_code;
 use crate::row::Row;
-use crate::stream::Stream;
 use bytes::BytesMut;
 use fallible_iterator::FallibleIterator;
 use postgres_protocol::IsNull;

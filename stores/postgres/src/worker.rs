@@ -2,7 +2,7 @@
 
 use crate::batch::Batch;
 use crate::call::{Call, fail};
-use crate::connect::{self, Proof};
+use crate::connect::connector::{self, Proof};
 use crate::connection::Connection;
 use crate::context::Context;
 use crate::errors::{STARVED, classify, is_database_missing, is_lasting, needs_reconnect};
@@ -417,7 +417,7 @@ async fn open(context: &Context, first_server: usize, proof: Proof, deadline_ms:
         if deadlines > 0 {
             sleep(Duration::from_millis(deadlines.saturating_mul(reconnect_after_ms(deadline_ms)))).await;
         }
-        connect::open(&context.url, &context.history, first_server, proof, deadline_ms).await
+        connector::open(&context.url, &context.history, first_server, proof, deadline_ms).await
     };
     let first = select_all([0, 1, 3, 6].map(|deadlines| Box::pin(attempt(deadlines))));
     let connection = within(lifetime_ms(deadline_ms), first.map(|(login, ..)| login)).await?;

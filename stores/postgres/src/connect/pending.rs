@@ -7,15 +7,14 @@
 //! A hung server behind a TCP proxy looks the same, even to TCP keepalive, and only a new connection reaches its
 //! successor. So a queued login is replaced too, but rarely.
 
+use super::progress::{Progress, Stage};
+use super::target::Target;
 use crate::connection::Connection;
 use crate::errors::{QUEUED_LOGIN, STARVED};
-use crate::history::Local;
-use crate::parameters::Reading;
+use crate::local::Local;
 use futures_util::future::BoxFuture;
 use std::collections::HashMap;
 use std::io;
-use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::runtime::{self, Handle};
@@ -34,39 +33,6 @@ const QUEUED_PAUSE: Duration = Duration::from_secs(60);
 /// How that pause grows with each replacement of an answered login, so that five minutes cost one more client slot.
 const QUEUED_PAUSE_FACTOR: u32 = 4;
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-
-/// How far a login has got.
-#[derive(Clone, Copy)]
-pub(crate) enum Stage {
-    Connected = 1,
-    /// The login has no answer, but its host has answered on another socket.
-    HostAnswered,
-    Answered,
-    /// It has succeeded, but its first query is queued.
-    Starved,
-}
-
-#[derive(Clone, Default)]
-pub(crate) struct Progress(Arc<AtomicU8>);
-
-impl Progress {
-    pub(crate) fn reach(&self, stage: Stage) {
-        self.0.fetch_max(stage as u8, Ordering::Relaxed);
-    }
-
-    pub(crate) fn has_reached(&self, stage: Stage) -> bool {
-        self.0.load(Ordering::Relaxed) >= stage as u8
-    }
-}
-
-/// Where a login goes.
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Target {
-    pub(crate) reading: Reading,
-    pub(crate) server: String,
-    /// `None` for a Unix socket.
-    pub(crate) ip: Option<SocketAddr>,
-}
 
 /// A socket works only while its runtime runs, so runtimes do not share logins.
 #[derive(Default)]
@@ -241,7 +207,7 @@ impl Host {
 
 impl State {
     fn remove(&mut self, progress: &Progress) {
-        self.logins.retain(|login| !Arc::ptr_eq(&login.progress.0, &progress.0));
+        self.logins.retain(|login| !login.progress.is_same_login(progress));
     }
 
     fn is_due(&self, first_pause: Duration) -> bool {

@@ -1,6 +1,6 @@
 //! The byte stream of a connection, which tokio-postgres borrows for the login.
 
-use crate::pending::{Progress, Stage};
+use super::progress::{Progress, Stage};
 use std::future::{Ready, ready};
 use std::io;
 use std::net::SocketAddr;

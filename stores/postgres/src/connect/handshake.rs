@@ -2,12 +2,12 @@
 //!
 //! tokio-postgres does not open the socket: its name lookup can panic, and its socket could get descriptor 0, 1 or 2.
 
+use super::progress::{Progress, Stage};
+use super::route::Route;
+use super::stream::{Negotiated, Stream};
+use super::tls::answers_request;
 use crate::connection::Connection;
 use crate::errors::{code, convert, is_exhausted};
-use crate::pending::{Progress, Stage};
-use crate::route::Route;
-use crate::stream::{Negotiated, Stream};
-use crate::tls::answers_request;
 use crate::url::Url;
 use futures_util::future::select;
 use ratelimit_shared::net::connect_tcp;

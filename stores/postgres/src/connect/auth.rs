@@ -3,8 +3,8 @@
 //! tokio-postgres answers any request, so a forbidden one must not reach it. It accepts a request only as the server's
 //! first message.
 
+use super::stream::Stream;
 use crate::parameters::{Parameters, invalid};
-use crate::stream::Stream;
 use ratelimit_shared::OpenError;
 use std::io;
 use std::pin::Pin;

@@ -2,7 +2,7 @@
 //! would lock the application out too.
 
 use crate::errors::duplicate;
-use crate::history::Local;
+use crate::local::Local;
 use crate::parameters::Reading;
 use std::io;
 use std::time::Duration;

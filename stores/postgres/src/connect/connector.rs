@@ -1,13 +1,14 @@
 //! Finds the server, and the address of its name, that accepts a login.
 
+use super::handshake::Handshake;
+use super::progress::Progress;
+use super::readings;
+use super::route::Route;
+use super::target::Target;
 use crate::connection::Connection;
 use crate::errors::{as_rejection, is_exhausted, is_rejection};
-use crate::handshake::Handshake;
 use crate::history::History;
 use crate::parameters::Reading;
-use crate::pending::{Progress, Target};
-use crate::readings;
-use crate::route::Route;
 use crate::row::require_writable;
 use crate::sql::READ_ONLY_STATE;
 use crate::url::{Server, Url};

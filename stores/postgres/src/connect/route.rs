@@ -1,6 +1,6 @@
 //! The way to a server.
 
-use crate::stream::Stream;
+use super::stream::Stream;
 use ratelimit_shared::net::connect_tcp;
 use std::io;
 use std::net::SocketAddr;

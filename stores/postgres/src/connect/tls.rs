@@ -1,7 +1,7 @@
 //! TLS as libpq's parameters describe it, and channel binding.
 
+use super::route::Route;
 use crate::parameters::{Parameters, SUBJECT, invalid};
-use crate::route::Route;
 use bytes::BytesMut;
 use postgres_protocol::message::frontend;
 use ratelimit_shared::OpenError;
