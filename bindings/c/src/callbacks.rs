@@ -1,6 +1,6 @@
 //! The threads that run the caller's callbacks. They do nothing else, so a callback can block or call the library.
 
-use crate::started::lock;
+use crate::sync::lock;
 use ratelimit_any::{PerProcess, spawn_thread};
 use std::cell::OnceCell;
 use std::io;

@@ -68,6 +68,7 @@ mod pending_waits;
 mod started;
 mod stderr;
 mod store;
+mod sync;
 
 pub use all::*;
 pub use calls::*;

@@ -1,8 +1,8 @@
 //! Tracks a limiter's asynchronous calls. They use its callbacks, so freeing the limiter must wait for them.
 
 use crate::callbacks::run_pending;
-use crate::started::lock;
 use crate::store::HostCallbacks;
+use crate::sync::lock;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

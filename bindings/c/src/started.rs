@@ -7,6 +7,7 @@ use crate::limiter::{pending_waits, ratelimit_limiter};
 use crate::memory::OutPtr;
 use crate::pending_waits::{PendingWaits, WaitGuard};
 use crate::store::HostCallbacks;
+use crate::sync::lock;
 use crate::warning::{collected, reported};
 use ratelimit_any::{CallError, PerProcess, RuntimeThread, run_blocking, uncancellable};
 use ratelimit_core::WaitError;
@@ -14,7 +15,7 @@ use ratelimit_core::driver::{self, Call, Step};
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Wake, Waker};
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -178,8 +179,4 @@ impl<T> Wake for Wait<T> {
     fn wake(self: Arc<Self>) {
         self.woken.notify_one();
     }
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
