@@ -13,17 +13,17 @@ mutants: ## List small changes of core that no test finds. Hours, or a part with
 	@$(INSTALL_MUTANTS)
 	@mkdir -p $(TARGET)
 	@# The fastest tests find most changes. The others run for the rest. Status 3: some changes never end.
-	$(BREAK) --config tests/mutants_no_std.toml --no-default-features --output $(TARGET)/no-std --timeout 180 \
+	$(BREAK) --config tests/mutants/no_std.toml --no-default-features --output $(TARGET)/no-std --timeout 180 \
 		$(addprefix --cargo-arg=--test=,api allocation) $(ARGS) || [ $$? = 3 ]
-	$(BREAK) --config tests/mutants.toml --output $(TARGET) --timeout 20 \
+	$(BREAK) --config tests/mutants/core.toml --output $(TARGET) --timeout 20 \
 		--cargo-arg=--test=api $(ARGS) -- -- vectors:: facts:: || true
-	$(BREAK) --config tests/mutants.toml --output $(TARGET) --iterate --timeout 180 --cargo-arg=--lib \
+	$(BREAK) --config tests/mutants/core.toml --output $(TARGET) --iterate --timeout 180 --cargo-arg=--lib \
 		$(addprefix --cargo-arg=--test=,api allocation) $(ARGS) || [ $$? = 3 ]
 
 mutants-driver: ## The same for failure handling, judged by the simulation. Hours, or a part with ARGS='--shard 0/9'
 	@$(INSTALL_MUTANTS)
 	@mkdir -p $(TARGET)
-	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants_driver.toml --output $(TARGET) --timeout 240 \
+	RATELIMIT_SEED=0 SEEDS=$(or $(SEEDS),600) $(BREAK) --config tests/mutants/driver.toml --output $(TARGET) --timeout 240 \
 		--sharding round-robin $(addprefix --cargo-arg=--test=,api simulation) $(or $(ARGS),--shard 0/1) || [ $$? = 3 ]
 
 fuzz: ## Test core, the C functions and the cluster's frames with random input, SECONDS_EACH (60) seconds for each target

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// folder has the expected results, which every language uses. Its file schema.json describes them.
+// folder has the expected results, which every language uses. The types in tests/testkit describe them.
 const folder = "../../tests/vectors/"
 
 type vectorKey struct {

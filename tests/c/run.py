@@ -79,7 +79,7 @@ class Build:
         """Compiles the program and links it with each library."""
         sanitize = SANITIZE if self.sanitized else []
         flags = [*FLAGS[pathlib.Path(self.source).suffix], "-O1", "-g", "-pthread", *sanitize]
-        include = [f"-I{PREFIX}/include", f"-I{HERE.parent}"]
+        include = [f"-I{PREFIX}/include", f"-I{OUT}"]
         ask([self.compiler, *flags, *include, "-c", HERE / self.source, "-o", self.path(".o")])
         for library in self.libraries:
             linked = [*LIBRARY[library], *SYSTEM, "-o", self.path(f"-{library}")]
@@ -173,6 +173,7 @@ def main():
         print("NOT RUN: shared.c, because the file store needs Linux")
     OUT.mkdir(parents=True, exist_ok=True)
     ask(["make", "-C", ROOT, "install", f"RATELIMIT_BUILT={BUILT}", f"PREFIX={PREFIX}", "DESTDIR="])
+    ask([sys.executable, ROOT / "tests/reference/write_c.py", OUT])
     compile_header()
     runs = list(plan(sources))
     with ThreadPoolExecutor(os.cpu_count()) as pool:

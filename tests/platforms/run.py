@@ -100,6 +100,7 @@ def musl() -> None:
         "shared": [f"-L{out}/lib", "-lratelimit", f"-Wl,-rpath,{out}/lib"],
         "static": ["-static", f"{out}/lib/libratelimit.a", f"{out}/libgcc_s.a"],
     }
+    run(sys.executable, ROOT / "tests/reference/write_c.py", out / "include")
     sources = [ROOT / f"tests/c/{name}.c" for name in ("vectors", "threads", "shared", "concurrency")]
     for source in [*sources, HERE / "smoke.c"]:
         run("musl-gcc", "-std=c11", f"-I{out}/include", "-Itests", "-c", source, "-o", out / "program.o")

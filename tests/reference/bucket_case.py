@@ -1,4 +1,4 @@
-"""Builds and describes the cases of a token bucket's rate: its fraction, its storage key and its warning."""
+"""Builds the cases of a token bucket's rate: its fraction, its storage key and its warning."""
 
 import hashlib
 import struct
@@ -9,7 +9,6 @@ from bucket_rate import in_effect, little_debt, replacement, shortfall
 from case import Question, bucket
 from policy import judge_policy
 from refusal import Refused
-from schema import COUNT, HEX, NAMED, record, ref, schema
 
 NS_PER_MS = 1_000_000
 LIMITER_NAME = b"api"
@@ -57,28 +56,3 @@ class BucketRate(Question):
 
         asked = {"capacity": capacity, "refill": refill, "period_ns": period_ns}
         super().__init__(self.type, name, why, asked, ask, words, says)
-
-
-def bucket_schema() -> dict:
-    warning = record(
-        {
-            "per_second": {**COUNT, "description": "The permits that the bucket allows in a second, rounded down."},
-            "capacity": {**COUNT, "description": "The least capacity that reaches the rate."},
-        }
-    )
-    digest = {**HEX, "description": 'For a limiter named "api". The keys of every store are derived from it.'}
-    debt = {**COUNT, "description": "The permits of debt that it can record, if under a tenth of its capacity."}
-    warnings = {"warning": warning, "debt_warning": debt}
-    created = record({"canonical": {"type": "string"}, "storage_digest": digest}, warnings)
-    given = {"capacity": COUNT, "refill": COUNT, "period_ns": COUNT}
-    expect = {"oneOf": [created, record({"error": ref("error")})]}
-    case = record({"type": {"const": "bucket"}, **NAMED, **given, "expect": expect})
-    return {
-        "$schema": "https://json-schema.org/draft/2020-12/schema",
-        "title": "Vectors of the rates of token buckets",
-        "description": "A case creates a limiter with one bucket, whose period is in nanoseconds and can exceed 2^53. "
-        "It expects an error, or the canonical string of the bucket in effect, and a warning only if it names one. "
-        "index.json lists the files as bucket_files.",
-        **record({"name": {"type": "string"}, "probes": {"type": "string"}, "cases": {"type": "array", "items": case}}),
-        "$defs": {"error": schema()["$defs"]["error"]},
-    }

@@ -1,8 +1,8 @@
-"""Writes the cases of limits over HTTP as C. vectors_http.h says what the words mean."""
+"""Writes the cases of limits over HTTP as C. tests/c/vectors_http.h says what the words mean."""
 
 from c_include import decision, error, policy, sized, words
 
-HEAD = """/* The vectors of limits over HTTP as plain C data. Written by tests/reference/generate.py; do not edit.
+HEAD = """/* The vectors of limits over HTTP as plain C data. Written by tests/reference/write_c.py; do not edit.
    Include vectors.h and vectors_http.h first: they declare the structures and macros that are used here.
    A limit whose decision has the cost 0 is attached, but was not asked. vector_http_answer_warnings has a text for each
    answer, which is empty if there is no warning. */
@@ -32,11 +32,11 @@ class CaseWriter:
     """Writes one case's arrays under names of its own, and the line that stands for it in the list of its type."""
 
     def __init__(self, file, number, data):
-        self.prefix = f"vector_http_{file.file[5:7]}_{number:03}"
+        self.prefix = f"vector_http_{file[5:7]}_{number:03}"
         self.data = data
         self.expect = data["expect"]
         self.out = []
-        self.head = ", ".join(words(text) for text in (file.file.removesuffix(".json"), data["name"], data["why"]))
+        self.head = ", ".join(words(text) for text in (file.removesuffix(".json"), data["name"], data["why"]))
 
     def array(self, kind, items):
         if not items:
@@ -114,14 +114,13 @@ def include(files):
     """Returns the whole of vectors_http.inc; cases that C cannot ask are left out and counted."""
     lists = {kind: [] for kind in KINDS}
     arrays, warnings, left_out = [], [], 0
-    for file in files:
-        for number, case in enumerate(file.cases):
-            data = case.as_data()
+    for file, cases in files.items():
+        for number, data in enumerate(cases):
             if not in_c(data):
                 left_out += 1
                 continue
             writer = CaseWriter(file, number, data)
-            kind = "answer" if case.type == "missing_key" else case.type
+            kind = "answer" if data["type"] == "missing_key" else data["type"]
             lists[kind].append(writer.line())
             if kind == "answer":
                 warnings.append(words(data["expect"].get("warning") or ""))

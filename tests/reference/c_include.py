@@ -1,4 +1,4 @@
-"""Writes the cases as C, so that a C runner parses no JSON. vectors.h says what the words mean."""
+"""Writes the cases as C, so that a C runner parses no JSON. tests/c/vectors.h says what the words mean."""
 
 from identity import identity, joined
 
@@ -19,7 +19,7 @@ OPS = {
 }
 ANSWERS = ("remaining", "refunded", "had_row", "removed", "len")
 
-HEAD = """/* The vectors as plain C data. Written by tests/reference/generate.py; do not edit.
+HEAD = """/* The vectors as plain C data. Written by tests/reference/write_c.py; do not edit.
    Include vectors.h first: it declares the structures and macros that are used here. */
 
 """
@@ -69,8 +69,8 @@ class CaseWriter:
     """Writes one case's arrays under names of its own, and the line that stands for it in the list of its type."""
 
     def __init__(self, file, number, data):
-        self.prefix = f"vector_{file.file[:2]}_{number:03}"
-        self.file = file.file.removesuffix(".json")
+        self.prefix = f"vector_{file[:2]}_{number:03}"
+        self.file = file.removesuffix(".json")
         self.data = data
         self.out = []
 
@@ -145,14 +145,13 @@ def include(files):
     """Returns the whole of vectors.inc; cases whose numbers no u64 holds are left out and counted."""
     lists = {"world": [], "config": [], "text": []}
     arrays, left_out = [], 0
-    for file in files:
-        for number, case in enumerate(file.cases):
-            data = case.as_data()
+    for file, cases in files.items():
+        for number, data in enumerate(cases):
             if data.get("beyond_u64"):
                 left_out += 1
                 continue
             writer = CaseWriter(file, number, data)
-            lists[case.type].append(getattr(writer, case.type)())
+            lists[data["type"]].append(getattr(writer, data["type"])())
             arrays += writer.out
     out = [HEAD, *arrays]
     for kind, lines in lists.items():

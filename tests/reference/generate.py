@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the vectors: tests/vectors/*.json, their index and schemas, tests/vectors*.inc, and the swap store's fixture.
+"""Writes the vectors: tests/vectors/*.json, their index, and the swap store's fixture.
 
     generate.py                      write them
     generate.py --check              compare them with what is there, and name the first stale file
@@ -10,7 +10,7 @@
     generate.py --buckets SEED COUNT  the same as --quotas, with views of token buckets and usage
     generate.py --leases SEED COUNT  the same for leases with IDs
 
-Needs Python 3.10 or newer and nothing else.
+The types in tests/testkit describe the format. Needs Python 3.10 or newer and nothing else.
 """
 
 import functools
@@ -18,21 +18,12 @@ import json
 import pathlib
 import sys
 
-import bucket_case
-import c_http
-import c_include
 import coverage
-import http_schema
 import leases.cases
-import quotas.schema
-import schema
-import string_case
 import swap_format
-import waiting_schema
 import world_stream
 from case import Disagreement
 from cases import BUCKET_THEMES, SAVED_THEMES, STRING_THEMES, THEMES, WAITING_THEMES
-from leases.case import lease_schema
 from leases.traffic import random_leases
 from over_http.cases import CALENDAR_THEMES, CONCURRENCY_THEMES, PAUSE_THEMES
 from over_http.cases import THEMES as HTTP_THEMES
@@ -56,7 +47,7 @@ STREAMS = {
 
 
 def outputs():
-    """Maps each file to its text, after checking the schema and the required cases."""
+    """Maps each file to its text, after checking the required cases."""
     files = [VectorFile(number, theme) for number, theme in enumerate(THEMES, 1)]
     saved = [VectorFile(number, theme, "saved-") for number, theme in enumerate(SAVED_THEMES, 1)]
     over_http = [VectorFile(number, theme, "http-") for number, theme in enumerate(HTTP_THEMES, 1)]
@@ -70,19 +61,6 @@ def outputs():
     buckets = [VectorFile(number, theme, "bucket-") for number, theme in enumerate(BUCKET_THEMES, 1)]
     every = files + saved + waiting + quota + over_http + pauses + strings + calendar_http + places + lease + buckets
     short = coverage.shortfalls(every)
-    forms = {
-        "schema.json": (schema.schema(), files + saved),
-        "waiting-schema.json": (waiting_schema.waiting_schema(), waiting),
-        "quota-schema.json": (quotas.schema.quota_schema(), quota),
-        "string-schema.json": (string_case.string_schema(), strings),
-        "bucket-schema.json": (bucket_case.bucket_schema(), buckets),
-        "lease-schema.json": (lease_schema(), lease),
-        "http-schema.json": (http_schema.http_schema(), over_http + pauses + calendar_http + places),
-    }
-    for form, its_files in forms.values():
-        for file in its_files:
-            if not schema.fits(file.as_data(), form, form):
-                short.append(f"{file.file} does not follow the schema")
     if short:
         sys.exit("the vectors fall short:\n  " + "\n  ".join(short))
     texts = {VECTORS / file.file: file.text() for file in every}
@@ -90,9 +68,6 @@ def outputs():
         files, saved, waiting, quota, over_http, pauses, strings, calendar_http, places, lease, buckets
     )
     texts[VECTORS / "index.json"] = json.dumps(index, indent=1) + "\n"
-    texts.update({VECTORS / name: json.dumps(form, indent=1) + "\n" for name, (form, _) in forms.items()})
-    texts[TESTS / "vectors.inc"] = c_include.include(files)
-    texts[TESTS / "vectors_http.inc"] = c_http.include(over_http)
     texts[TESTS / "data" / "swap-format-1.json"] = swap_format.fixture()
     return texts
 

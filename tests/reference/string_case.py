@@ -1,12 +1,9 @@
-"""Builds and describes the cases of policy strings with calendars and steps."""
+"""Builds the cases of policy strings with calendars and steps."""
 
 import policy_text
 import window_code
 from case import Disagreement
 from refusal import Refused
-from schema import COUNT, NAMED, record, ref, schema
-
-TEXT = {"type": "string"}
 
 
 def window(policy: dict) -> dict:
@@ -38,21 +35,3 @@ class PolicyString:
 
     def as_data(self) -> dict:
         return self.data
-
-
-def string_schema() -> dict:
-    each = record(
-        {"window_ms": {**COUNT, "description": "The window, a calendar's longest period, or a refill period."}},
-        {"code": {**COUNT, "description": "Of a calendar or a step: the window of Rust's Policy, in milliseconds."}},
-    )
-    parsed = record({"canonical": TEXT, "windows": {"type": "array", "items": each}})
-    refused = record({"error": ref("error")}, {"advice": {**TEXT, "description": "The message contains this."}})
-    case = record({"type": {"const": "string"}, **NAMED, "text": TEXT, "expect": {"oneOf": [parsed, refused]}})
-    return {
-        "$schema": "https://json-schema.org/draft/2020-12/schema",
-        "title": "Vectors of policy strings with calendars and steps",
-        "description": "A case parses `text`. It expects an error, or the canonical string, which parses to the same "
-        "policies, and the window of each policy. index.json lists the files as string_files.",
-        **record({"name": TEXT, "probes": TEXT, "cases": {"type": "array", "items": case}}),
-        "$defs": {"error": schema()["$defs"]["error"]},
-    }

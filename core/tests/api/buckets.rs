@@ -10,7 +10,7 @@ use std::time::Duration;
 fn every_bucket_has_the_fraction_the_storage_key_and_the_warning_of_the_model() {
     let cases = buckets::cases().unwrap();
     assert!(cases.len() > 50, "only {} cases", cases.len());
-    for Bucket { name, why, capacity, refill, period_ns, expect } in cases {
+    for Bucket { name, why, capacity, refill, period_ns, expect, .. } in cases {
         let policy = Policy::token_bucket(capacity, refill, Duration::from_nanos(period_ns));
         match expect {
             Expected::Created { canonical, storage_digest, warning, debt_warning } => {

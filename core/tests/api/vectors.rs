@@ -30,7 +30,7 @@ fn every_saved_limiter_is_restored_as_the_model_does() {
 fn every_string_with_a_calendar_or_step_is_parsed_as_the_model_does() {
     let cases = strings::cases().unwrap();
     assert!(cases.len() > 100, "only {} cases", cases.len());
-    for PolicyString { name, why, text, expect } in cases {
+    for PolicyString { name, why, text, expect, .. } in cases {
         match (Policy::parse_stack(&text), expect) {
             (Ok(policies), Expected::Parsed { canonical, windows }) => {
                 let window = |policy: &Policy| Window {

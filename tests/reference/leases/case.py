@@ -1,12 +1,10 @@
-"""Builds and describes the cases of leases with IDs."""
+"""Builds the cases of leases with IDs."""
 
 from case import Disagreement
-from schema import COUNT, HEX, NAMED, record, ref, schema
 
 from leases.store import LeaseStore
 
 ID_BYTES = 12
-TEXT = {"type": "string"}
 
 
 def summary(reply: dict | int) -> str | int:
@@ -78,32 +76,3 @@ class Leases:
 
 def lease_id(name: str) -> str:
     return name.encode("latin-1").ljust(ID_BYTES, b"\0").hex()
-
-
-def lease_schema() -> dict:
-    def step(op: str, **fields: dict) -> dict:
-        return record({"op": {"const": op}, "now_ms": COUNT, **fields})
-
-    steps = [
-        step("put", id=HEX, limit=COUNT, expect=ref("decision")),
-        step("drop", id=HEX, expect=COUNT),
-        step("bury", id=HEX, expect=COUNT),
-        step("check", limit=COUNT, expect=ref("decision")),
-        step("release", at_ms=COUNT, expect=COUNT),
-        step("block", for_ms=COUNT, expect=ref("decision")),
-        step("reset"),
-        step("clear"),
-        step("forget_log"),
-    ]
-    case = record({**NAMED, "lease_ms": COUNT, "steps": {"type": "array", "items": {"oneOf": steps}}})
-    shared = schema()["$defs"]
-    decision = record(shared["decision"]["properties"], {"blocked": {"const": True}})
-    return {
-        "$schema": "https://json-schema.org/draft/2020-12/schema",
-        "title": "Vectors of leases with IDs",
-        "description": "A case runs its steps on one key of a store, under `sliding 99991/lease_ms`. `limit` is that "
-        "of a view. check and release take and return an anonymous grant. forget_log deletes the key's log, and "
-        "leaves its IDs. index.json lists the files as lease_files.",
-        **record({"name": TEXT, "probes": TEXT, "cases": {"type": "array", "items": case}}),
-        "$defs": {"number": shared["number"], "decision": decision},
-    }

@@ -24,6 +24,7 @@ pub struct Decision {
     pub remaining: u64,
     pub cost: u64,
     pub reset_after_ms: u64,
+    /// `None` if waiting never helps.
     pub retry_after_ms: Option<u64>,
     pub at_ms: u64,
     #[serde(default)]

@@ -30,7 +30,7 @@ impl TryFrom<crate::Key> for Bytes {
 /// The trusted proxies: their number or their networks.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub enum Proxies {
     Hops(u64),
     Networks(Vec<String>),
@@ -39,7 +39,7 @@ pub enum Proxies {
 /// How to find a client. Options that are left out have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub struct ClientOptions {
     pub trusted_proxies: Option<Proxies>,
     pub forwarding_field: Option<String>,
@@ -49,17 +49,19 @@ pub struct ClientOptions {
 /// The policies of a limit: as numbers, or as a policy string if they have calendars or steps.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub enum Policies {
     Numbers(Vec<Policy>),
+    /// Only in the files that the index lists as `concurrency_http_files`.
     Concurrency(u32),
+    /// Only in `calendar_http_files`.
     Text(String),
 }
 
 /// A limit with its decision. Options that are left out have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub struct Limit {
     pub policies: Policies,
     #[serde(default)]
@@ -72,7 +74,7 @@ pub struct Limit {
 
 /// A decision, and whether it was made without the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub struct Decided {
     #[serde(flatten)]
     pub decision: Decision,
@@ -83,7 +85,7 @@ pub struct Decided {
 /// The response to a refused request.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub struct Refusal {
     pub status: u64,
     pub content_type: String,
@@ -93,7 +95,7 @@ pub struct Refusal {
 /// What happened to a request: the handler's status, `refused_within` or `none`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub enum Ended {
     Status(u16),
     Word(String),
@@ -101,22 +103,30 @@ pub enum Ended {
 
 /// The question of a case, with the expected answer.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(tag = "type", rename_all = "snake_case")]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub enum Question {
+    /// The key of an address, or none.
     Address { text: Bytes, ipv6_prefix: u8, expect: AddressIs },
+    /// The client, from the peer and all lines of the forwarding header.
     Client { options: ClientOptions, peer: Option<Bytes>, lines: Vec<Bytes>, expect: Outcome<ClientIs> },
+    /// The key from a header's lines, or none.
     Header { lines: Vec<Bytes>, expect: HeaderIs },
+    /// The key of several parts, or none.
     Parts { parts: Vec<Option<Bytes>>, expect: Joined },
+    /// The headers of a response, outermost limit first, and the denial if the last limit denied. There is a warning if
+    /// a policy's name in the response is not the one that the user gave it.
     Answer { limits: Vec<Limit>, accept: Vec<Bytes>, expect: Outcome<Answer> },
+    /// The denial of a request without a key.
     MissingKey { accept: Vec<Bytes>, expect: Refused },
+    /// Whether a request's permits are refunded after its response.
     Refund { refund_if: Vec<[u64; 2]>, outcome: Ended, expect: Outcome<Refund> },
 }
 
 /// An answer or an error.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub enum Outcome<T> {
     Error { error: Failure },
     Is(T),
@@ -126,7 +136,7 @@ macro_rules! answers {
     ($($name:ident { $($field:ident: $kind:ty),* })*) => {$(
         #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
         #[serde(deny_unknown_fields)]
-        #[allow(missing_docs, reason = "the schema describes them")]
+        #[allow(missing_docs, reason = "the words are the contract's own")]
         pub struct $name { $(pub $field: $kind),* }
     )*};
 }
@@ -144,9 +154,13 @@ answers! {
 
 /// A response to a paced client, with the pause that it asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
+#[serde(deny_unknown_fields)]
 pub struct PauseQuestion {
+    #[serde(rename = "type")]
+    _type: String,
     pub status: u16,
+    /// Pairs of name and value.
     pub headers: Vec<(Bytes, Bytes)>,
     pub now_ms: u64,
     pub max_pause_ms: u64,
@@ -199,6 +213,7 @@ impl<'de, Q: DeserializeOwned> Deserialize<'de> for WrittenCase<Q> {
             _ => String::new(),
         };
         let (name, why) = (text("name"), text("why"));
+        case.remove("fault");
         let question = serde_json::from_value(serde_json::Value::Object(case))
             .map_err(|error| serde::de::Error::custom(format!("{name}: {error}")))?;
         Ok(WrittenCase { name, why, question })
@@ -208,7 +223,7 @@ impl<'de, Q: DeserializeOwned> Deserialize<'de> for WrittenCase<Q> {
 /// Reads all cases of the files that `tests/vectors/index.json` lists under a name that ends in `http_files`.
 ///
 /// # Errors
-/// If a file cannot be read, does not follow `http-schema.json`, or has another number of cases than in the index.
+/// If a file cannot be read, is malformed, or has another number of cases than in the index.
 pub fn http_cases() -> Result<Vec<HttpCase>> {
     listed_cases(|index| {
         index.http_files.into_iter().chain(index.calendar_http_files).chain(index.concurrency_http_files).collect()
@@ -218,7 +233,7 @@ pub fn http_cases() -> Result<Vec<HttpCase>> {
 /// Reads all cases of the files that `tests/vectors/index.json` lists under `pause_files`.
 ///
 /// # Errors
-/// If a file cannot be read, does not follow `http-schema.json`, or has another number of cases than in the index.
+/// If a file cannot be read, is malformed, or has another number of cases than in the index.
 pub fn pause_cases() -> Result<Vec<HttpCase<PauseQuestion>>> {
     listed_cases(|index| index.pause_files)
 }

@@ -6,11 +6,11 @@ use serde::Deserialize;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
 #[serde(try_from = "Written")]
 pub enum Key {
-    /// Text, which stands for its UTF-8.
+    /// `text`, which stands for its UTF-8.
     Text(String),
-    /// Bytes.
+    /// Bytes, written as `hex`.
     Bytes(Vec<u8>),
-    /// A list of parts, a key of its own kind.
+    /// A list of `parts` in hex, a key of its own kind.
     Parts(Vec<Vec<u8>>),
 }
 

@@ -1,6 +1,9 @@
-//! Cases of leases with IDs, as `lease-schema.json` describes them.
+//! Cases of leases with IDs.
+//!
+//! A case runs its steps on one key of a store, under `sliding 99991/lease_ms`. `limit` is that of a view. `check` and
+//! `release` take and return an anonymous grant. `forget_log` deletes the key's log, and leaves its IDs.
 
-#![allow(missing_docs, reason = "the schema describes the fields")]
+#![allow(missing_docs, reason = "the words are the contract's own")]
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
@@ -25,7 +28,7 @@ pub struct LeaseStep {
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
-#[serde(tag = "op", rename_all = "snake_case")]
+#[serde(tag = "op", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Command {
     Put { id: Id, limit: u64, expect: Decision },
     Drop { id: Id, expect: u64 },
@@ -52,7 +55,7 @@ impl<'de> Deserialize<'de> for Id {
 /// Returns the committed cases.
 ///
 /// # Errors
-/// If a file cannot be read, or does not follow the schema.
+/// If a file cannot be read, or is malformed.
 pub fn cases() -> std::io::Result<Vec<LeaseCase>> {
     Ok(Vectors::load_listed_as(|index| index.lease_files)?.into_iter().map(|(_, case)| case).collect())
 }

@@ -1,4 +1,4 @@
-//! Worlds of several limiters with views, charges, blocks, usage and `check_all`, as `quota-schema.json` describes them.
+//! Worlds of several limiters with views, charges, blocks, usage and `check_all`.
 
 #![allow(missing_docs, clippy::missing_errors_doc, reason = "the words and the failures are the contract's own")]
 
@@ -31,6 +31,7 @@ pub struct Decisions {
 #[derive(Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Usage {
+    /// The index of the policy.
     pub policy: u64,
     pub limit: u64,
     pub used: u64,
@@ -40,7 +41,10 @@ pub struct Usage {
 }
 
 #[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct QuotaWorld {
+    #[serde(rename = "type")]
+    _type: String,
     name: String,
     why: String,
     needs: Vec<Need>,
@@ -52,10 +56,15 @@ pub struct QuotaWorld {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Need {
+    /// A view changes a token bucket.
     BucketViews,
+    /// Time goes back.
     OldTime,
+    /// The steps `save` and `restore`.
     Save,
+    /// A cap, or the steps `sweep`, `len` and `stats`.
     Table,
+    /// The step `usage`.
     Usage,
 }
 
@@ -63,6 +72,7 @@ pub enum Need {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Setup {
+    /// A policy string, which can have calendars and steps.
     pub limits: String,
     pub max_identities: Option<u64>,
     pub lockout_ms: Option<u64>,
@@ -70,16 +80,19 @@ pub struct Setup {
 
 #[derive(Debug, Deserialize)]
 struct Step {
+    /// An index into the world's limiters.
     #[serde(default)]
     limiter: usize,
+    /// If present, the call goes to `with_limits(view)` of that limiter.
     view: Option<String>,
     #[serde(flatten)]
     call: Call,
     expect: Answer,
 }
 
+/// `of` is the number, from 0, of the step that made the decision.
 #[derive(Debug, Deserialize)]
-#[serde(tag = "op", rename_all = "snake_case")]
+#[serde(tag = "op", rename_all = "snake_case", deny_unknown_fields)]
 enum Call {
     Check { key: Key, cost: u64, now_ms: u64 },
     Peek { key: Key, cost: u64, now_ms: u64 },
@@ -100,6 +113,7 @@ enum Call {
 }
 
 #[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Part {
     limiter: usize,
     view: Option<String>,
@@ -108,6 +122,7 @@ struct Part {
 }
 
 #[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
 struct TextKey {
     text: String,
 }

@@ -17,13 +17,13 @@ pub struct Call {
 /// Names the decision that a refund gives back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Given {
-    /// What the subject itself answered at that step of the world.
+    /// What the subject itself answered at that step of the world: `of`, counted from 0.
     Step(usize),
     /// A decision that is written out.
     Decision(Decision),
 }
 
-/// Asks one thing of a limiter, with the answer that is expected.
+/// Asks one thing of a limiter, with the answer that is expected. A step that fails changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "Written")]
 #[allow(missing_docs, reason = "the words are the contract's own")]

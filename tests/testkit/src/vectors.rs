@@ -60,8 +60,7 @@ impl Vectors {
     /// Reads every file that `tests/vectors/index.json` lists, except those of saved limiters.
     ///
     /// # Errors
-    /// A file that cannot be read, is not in the form that `schema.json` describes, or has not as many cases as the
-    /// index says.
+    /// A file that cannot be read, is malformed, or has not as many cases as the index says.
     pub fn load() -> Result<Vectors> {
         Vectors::load_listed(|index| index.files)
     }

@@ -37,17 +37,21 @@ pub struct WaitingWorld {
 
 /// One event, and the calls that end with it.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub struct WaitingStep {
     #[serde(flatten)]
     pub event: Event,
+    /// Exactly these calls have ended, in this order, once all calls that were woken have run.
     pub answers: Vec<Answer>,
 }
 
 /// What happens, with the result that is expected at once.
+///
+/// `Start` calls `consume` without waiting for its result; without `timeout_ms` the call waits for ever. `Cancel` ends
+/// such a call without an answer. `Advance` moves the clock. The others are calls at the clock's time.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(tag = "op", rename_all = "snake_case")]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[serde(tag = "op", rename_all = "snake_case", deny_unknown_fields)]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub enum Event {
     Start { waiter: usize, key: Key, cost: u64, timeout_ms: Option<u64> },
     Cancel { waiter: usize },
@@ -62,33 +66,37 @@ pub enum Event {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
+#[serde(deny_unknown_fields)]
 pub struct Refunded {
     pub refunded: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
+#[serde(deny_unknown_fields)]
 pub struct Reset {
     pub had_row: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
+#[serde(deny_unknown_fields)]
 pub struct Swept {
     pub removed: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[allow(missing_docs, reason = "the words are the contract's own")]
+#[serde(deny_unknown_fields)]
 pub struct Counted {
     pub stats: Stats,
 }
 
-/// How a call that waited ended.
+/// How a call that waited ended. `timed_out` belongs to the decision.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(untagged)]
-#[allow(missing_docs, reason = "the schema describes them")]
+#[serde(untagged, deny_unknown_fields)]
+#[allow(missing_docs, reason = "the words are the contract's own")]
 pub enum Answer {
     Decided { waiter: usize, decision: Decision, timed_out: bool },
     Failed { waiter: usize, error: Failure },

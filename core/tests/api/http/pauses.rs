@@ -11,7 +11,7 @@ fn every_response_has_the_pause_of_the_model() {
     let cases = pause_cases().unwrap();
     assert!(cases.len() > 100);
     for case in cases {
-        let PauseQuestion { status, headers, now_ms, max_pause_ms, backoff_ms, expect } = case.question;
+        let PauseQuestion { status, headers, now_ms, max_pause_ms, backoff_ms, expect, .. } = case.question;
         let headers: Vec<_> = headers.iter().map(|(name, value)| (&name.0[..], &value.0[..])).collect();
         let ms = pause_with_backoff_ms(status, &headers, now_ms, max_pause_ms, backoff_ms);
         assert_eq!(ms, expect.pause_ms, "{}: {}", case.place, case.why);

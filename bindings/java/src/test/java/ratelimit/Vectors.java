@@ -20,7 +20,7 @@ import java.util.function.Consumer;
 import java.util.stream.StreamSupport;
 import org.junit.jupiter.api.DynamicTest;
 
-/** Reads the expected results, which every language uses. Their folder has schemas that describe them. */
+/** Reads the expected results, which every language uses. The types in tests/testkit describe them. */
 final class Vectors {
     private static final Path FOLDER = Path.of(System.getProperty("vectors", "../../tests/vectors"));
 

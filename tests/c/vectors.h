@@ -1,4 +1,5 @@
-/* What vectors.inc is written in. Include this first, then vectors.inc, in one C11 or C++17 file:
+/* What vectors.inc is written in. run.py generates that file into target/, with tests/reference/write_c.py.
+ * Include this first, then vectors.inc, in one C11 or C++17 file:
  *
  *     #include "vectors.h"
  *     #include "vectors.inc"
@@ -7,7 +8,7 @@
  *
  * vectors.inc then defines three arrays and their counts: vector_worlds (limiters and timed steps),
  * vector_configs (limiters that are or are not made) and vector_texts (policies as text). They mean
- * what vectors/schema.json says of the same cases; VECTOR_LEFT_OUT_COUNT cases have numbers that no
+ * what tests/testkit says of the same cases; VECTOR_LEFT_OUT_COUNT cases have numbers that no
  * uint64_t holds and are not among them. A pointer with a count of 0 is NULL. A string that is not
  * given with its length ends in '\0' and is UTF-8.
  */

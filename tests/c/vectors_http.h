@@ -1,7 +1,7 @@
 /* What vectors_http.inc is written in. Include vectors.h first, then this, then vectors_http.inc:
  *
  * It then defines an array and its count for each type of case, such as vector_http_client_cases and
- * VECTOR_HTTP_CLIENT_COUNT. They mean what vectors/http-schema.json says of the same cases; a missing_key is an answer
+ * VECTOR_HTTP_CLIENT_COUNT. They mean what tests/testkit says of the same cases; a missing_key is an answer
  * to no limit. VECTOR_HTTP_LEFT_OUT_COUNT cases ask what C cannot ask, and are not among them.
  */
 #ifndef RATELIMIT_VECTORS_HTTP_H
