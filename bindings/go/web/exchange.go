@@ -3,20 +3,39 @@ package web
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"ratelimit"
 	"strings"
 	"sync"
 )
 
-// exchange collects the decisions for one request. The outermost middleware creates it, and the inner ones find it in
+// history has what all limits have decided about one request, and about those that share its context, as in a batch.
+type history struct {
+	// The mutex guards the exchanges too. A handler can keep running after its response was sent, as under
+	// http.TimeoutHandler.
+	mutex     sync.Mutex
+	all       []*charge
+	hasDenial bool
+}
+
+// hasAllowed returns whether a limit has already allowed the request.
+func (h *history) hasAllowed(l *Limit) bool {
+	for _, charge := range h.all {
+		if charge.limit == l && charge.decision.Allowed() {
+			return true
+		}
+	}
+	return false
+}
+
+// exchange collects the decisions for one response. The outermost middleware creates it, and the inner ones find it in
 // the request's context.
 type exchange struct {
+	*history
+	// followsAnother is true if the request had an earlier exchange.
+	followsAnother bool
 	// request is cancelled when the client disconnects, and can have a deadline of the server.
-	request context.Context
-	// A handler can keep running after its response was sent, as under http.TimeoutHandler.
-	mutex     sync.Mutex
+	request   context.Context
 	limits    []ratelimit.AttachedLimit
 	charges   []*charge
 	innermost *Limit
@@ -37,85 +56,25 @@ const (
 	finished
 )
 
-// charge is one limit's decision, with what is needed to refund it.
-type charge struct {
-	limit    *Limit
-	limiter  *ratelimit.Limiter
-	key      ratelimit.Key
-	decision ratelimit.Decision
-	// shown is the decision as the headers report it.
-	shown      ratelimit.Decision
-	isRefunded bool
-}
-
-// rollBack releases the permits because an inner limit denied the request, and shows them as remaining.
-func (c *charge) rollBack(ctx context.Context, decision ratelimit.Decision) error {
-	if err := c.key.UndoContext(ctx, decision); err != nil {
-		return err
-	}
-	// A limit that failed open took nothing, and its remaining permits are unknown.
-	if decision.DecidedBy() != ratelimit.DecidedByNobody {
-		c.shown.Remaining = decision.Limit
-		if sum := uint64(decision.Remaining) + uint64(decision.Cost); sum < uint64(decision.Limit) {
-			c.shown.Remaining = uint32(sum)
-		}
-	}
-	return nil
-}
-
-// refundIf releases the request's permits if the test passes. It recovers from a panic in the test, or from a limiter
-// that has since been closed, so that neither breaks the response.
-func (c *charge) refundIf(test func(status int) bool, status int, release func(context.Context, ratelimit.Decision) error) {
-	if c.isRefunded || !c.decision.Allowed() {
-		return
-	}
-	defer c.recoverRefund()
-	if test(status) {
-		c.isRefunded = true
-		// The response waits for the store, or the client's next request could reach another process first.
-		if err := release(context.Background(), c.decision); err != nil {
-			panic(err)
-		}
-	}
-}
-
-// recoverRefund, when deferred, turns a panic into a warning.
-func (c *charge) recoverRefund() {
-	if cause := recover(); cause != nil {
-		c.limit.warn(fmt.Sprint("refund_failed: permits were not given back: ", cause,
-			"; RefundIf must not panic, and the limiter must stay open until the server has shut down"))
-	}
-}
-
-// deservesRefund returns whether RefundIf accepts the status, and false if it panics.
-func (c *charge) deservesRefund(status int) bool {
-	defer c.recoverRefund()
-	return c.limit.options.RefundIf(status)
-}
-
-// unknownStatus stands for a status that has bypassed our writer.
-const unknownStatus = -1
-
-// revokeRefund charges refunded permits again, unless the final status is known and RefundIf accepts it too.
-func (c *charge) revokeRefund(status int) {
-	// A limit that failed open took nothing.
-	if !c.isRefunded || c.decision.DecidedBy() == ratelimit.DecidedByNobody {
-		return
-	}
-	if status != unknownStatus && c.deservesRefund(status) {
-		return
-	}
-	c.isRefunded = false
-	// Unlike a check, a charge counts even if other requests have taken the permits since the refund.
-	if _, err := c.key.Charge(uint64(c.decision.Cost)); err != nil {
-		c.limit.warn("failed: a request is not limited: " + err.Error())
-	}
-}
-
 type exchangeKey struct{}
 
 func withExchange(outer context.Context, e *exchange) context.Context {
 	return context.WithValue(outer, exchangeKey{}, e)
+}
+
+// joinExchange returns the exchange of an outer limit, or else a new one. An exchange that has applied its headers and
+// refunds cannot be joined.
+func joinExchange(request context.Context) (e *exchange, isInner bool) {
+	earlier, hasEarlier := request.Value(exchangeKey{}).(*exchange)
+	if !hasEarlier {
+		return &exchange{history: &history{}, request: request}, false
+	}
+	earlier.mutex.Lock()
+	defer earlier.mutex.Unlock()
+	if earlier.stage == handling {
+		return earlier, true
+	}
+	return &exchange{history: earlier.history, followsAnother: true, request: request}, false
 }
 
 // Decisions returns the decisions of the middleware around a handler, outermost first, also in a dry run. A limit that
@@ -128,7 +87,7 @@ func Decisions(r *http.Request) []ratelimit.Decision {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
 	var decisions []ratelimit.Decision
-	for _, charge := range e.charges {
+	for _, charge := range e.all {
 		decisions = append(decisions, charge.decision)
 	}
 	return decisions
@@ -139,9 +98,10 @@ func (e *exchange) add(l *Limit, decided *charge) {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
 	if decided != nil {
-		for _, outer := range e.charges {
+		for _, outer := range e.all {
 			warnOfSharedCounter(outer, decided)
 		}
+		e.all = append(e.all, decided)
 		e.charges = append(e.charges, decided)
 	}
 	// A dry run is absent from the headers, so it takes no name there.
@@ -159,12 +119,15 @@ func (e *exchange) add(l *Limit, decided *charge) {
 	e.innermost = l
 }
 
-// deny rolls back the permits of the outer limits, and returns the denial response.
-func (e *exchange) deny(header http.Header, accept []string) ratelimit.Response {
+// deny rolls back the permits of the outer limits, and returns the denial response. Nothing is rolled back if l has
+// allowed the request before, as for an earlier item of a batch, because that work has run.
+func (e *exchange) deny(l *Limit, header http.Header, accept []string) ratelimit.Response {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
-	for _, charge := range e.charges {
-		if !charge.limit.options.NoRollBack {
+	e.hasDenial = true
+	hasWorked := e.hasAllowed(l)
+	for _, charge := range e.all {
+		if !hasWorked && !charge.limit.options.NoRollBack {
 			charge.refundIf(func(int) bool { return true }, 0, charge.rollBack)
 		}
 	}
@@ -210,7 +173,7 @@ func (e *exchange) applyLateStatus(status int) {
 	e.stage = finished
 	// RefundIf has seen 200 already, and never sees a denial. The request's context says nothing here: a timeout
 	// middleware cancels it as it returns.
-	if status != http.StatusOK && e.denial == nil {
+	if status != http.StatusOK && !e.hasDenial {
 		for _, charge := range e.charges {
 			charge.revokeRefund(status)
 		}
@@ -224,9 +187,9 @@ func (e *exchange) applyResponse(header http.Header, status int) {
 		return
 	}
 	for _, charge := range e.charges {
-		if test := charge.limit.options.RefundIf; test != nil {
+		if charge.limit.options.RefundIf != nil {
 			if status, hasResponse := e.response(status); hasResponse {
-				charge.refundIf(test, status, charge.key.RefundContext)
+				charge.refundIf(charge.deservesRefund, status, charge.key.RefundContext)
 			}
 		}
 	}
@@ -238,7 +201,8 @@ func (e *exchange) response(status int) (int, bool) {
 	err := e.request.Err()
 	if status == 0 {
 		// A handler that aborts because its context is done writes nothing, which would look like a success.
-		return http.StatusOK, err == nil
+		// Neither does an adapter that calls one limit after another, and the real handler last.
+		return http.StatusOK, err == nil && !e.followsAnother
 	}
 	return status, !errors.Is(err, context.Canceled)
 }

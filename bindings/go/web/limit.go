@@ -8,7 +8,8 @@
 //	http.ListenAndServe(":8080", limit.Handler(mux))
 //
 // Wrap a whole server or a single route. Nested limits all apply, outermost first. If one denies a request, the inner
-// ones are not checked, and the permits of the outer ones are rolled back, unless they have NoRollBack.
+// ones are not checked, and the permits of the outer ones are rolled back, unless they have NoRollBack. Nothing is
+// rolled back if the denying limit has already allowed a request with this context, such as an earlier item of a batch.
 package web
 
 import (
@@ -44,6 +45,9 @@ type Options struct {
 	// RefundIf returns true for the response statuses whose requests are refunded. To count only failed logins, refund
 	// a status that only a successful login has. If it panics, there is a warning and no refund. There is no
 	// refund either if the handler panics, or if the client disconnects before the response.
+	//
+	// Inside another limit, it gets the status that the outermost limit sees. If code between them has replaced a status
+	// of 400 or above, as a batch does, it must accept both.
 	//
 	// A handler that returns without writing counts as 200. If outer code then writes a status that RefundIf rejects
 	// to the handler's ResponseWriter, as Echo does for an error, the refunded permits are charged again. Such a late
@@ -148,14 +152,17 @@ func (l *Limit) Handler(next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		e, isInner := r.Context().Value(exchangeKey{}).(*exchange)
+		e, isInner := joinExchange(r.Context())
 		if !isInner {
-			e = &exchange{request: r.Context()}
 			r = r.WithContext(withExchange(r.Context(), e))
 			watchEcho(w, e)
-			w = wrap(&writer{ResponseWriter: w, exchange: e})
+			w = wrap(&writer{ResponseWriter: w, observer: e})
 		}
-		if l.decide(w, r, e) {
+		decided := &charge{}
+		if l.decide(w, r, e, decided) {
+			if isInner && l.options.RefundIf != nil {
+				w = wrap(&writer{ResponseWriter: w, observer: decided})
+			}
 			next.ServeHTTP(w, r)
 		}
 		if !isInner {
@@ -165,8 +172,9 @@ func (l *Limit) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// decide returns whether the request may pass. If not, it sends the response.
-func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) (passes bool) {
+// decide returns whether the request may pass. If not, it sends the response. If it checks the limit, it fills in
+// decided.
+func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange, decided *charge) (passes bool) {
 	if l.options.DryRun {
 		defer func() {
 			if cause := recover(); cause != nil {
@@ -219,7 +227,8 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) (pas
 	if err != nil {
 		panic(err)
 	}
-	e.add(l, &charge{limit: l, limiter: limiter, key: key, decision: decision, shown: decision})
+	*decided = charge{limit: l, limiter: limiter, key: key, decision: decision, shown: decision}
+	e.add(l, decided)
 	if decision.Allowed() {
 		return true
 	}
@@ -227,9 +236,9 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) (pas
 		l.logDryRun(r, int(decision.Policy), fmt.Sprintf("%s, policy %d", decision.Kind, decision.Policy))
 		return true
 	}
-	response := e.deny(w.Header(), r.Header.Values("Accept"))
+	response := e.deny(l, w.Header(), r.Header.Values("Accept"))
 	if l.options.OnDenied != nil {
-		own := &writer{ResponseWriter: w, exchange: e, pending: response.Status}
+		own := &writer{ResponseWriter: w, observer: e, pending: response.Status}
 		l.options.OnDenied(wrap(own), r, decision)
 		own.begin()
 	} else {
@@ -251,7 +260,7 @@ func (l *Limit) view(r *http.Request) (*ratelimit.Limiter, error) {
 // fail sends an error response for a request that cannot be checked, and returns false.
 func (l *Limit) fail(w http.ResponseWriter, e *exchange, status int, warning string) bool {
 	l.warn(warning)
-	e.deny(w.Header(), nil)
+	e.deny(l, w.Header(), nil)
 	http.Error(w, http.StatusText(status), status)
 	return false
 }
@@ -270,7 +279,7 @@ func (l *Limit) decideWithoutKey(w http.ResponseWriter, r *http.Request, e *exch
 		return true
 	}
 	accept := r.Header.Values("Accept")
-	e.deny(w.Header(), accept)
+	e.deny(l, w.Header(), accept)
 	send(w, r, ratelimit.RespondMissingKey(accept))
 	return false
 }

@@ -1,0 +1,96 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"ratelimit"
+	"sync/atomic"
+)
+
+// charge is one limit's decision, with what is needed to refund it.
+type charge struct {
+	limit    *Limit
+	limiter  *ratelimit.Limiter
+	key      ratelimit.Key
+	decision ratelimit.Decision
+	// shown is the decision as the headers report it.
+	shown      ratelimit.Decision
+	isRefunded bool
+	// written is the status that the handler of an inner limit has written, or 0. The final status can differ.
+	written atomic.Int32
+}
+
+// finish and hijack make a charge the observer of its own handler.
+func (c *charge) finish(_ http.Header, status int) { c.written.CompareAndSwap(0, int32(status)) }
+
+func (c *charge) hijack() {}
+
+// rollBack releases the permits because an inner limit denied the request, and shows them as remaining.
+func (c *charge) rollBack(ctx context.Context, decision ratelimit.Decision) error {
+	if err := c.key.UndoContext(ctx, decision); err != nil {
+		return err
+	}
+	// A limit that failed open took nothing, and its remaining permits are unknown.
+	if decision.DecidedBy() != ratelimit.DecidedByNobody {
+		c.shown.Remaining = decision.Limit
+		if sum := uint64(decision.Remaining) + uint64(decision.Cost); sum < uint64(decision.Limit) {
+			c.shown.Remaining = uint32(sum)
+		}
+	}
+	return nil
+}
+
+// refundIf releases the request's permits if the test passes. It recovers from a panic in the test, or from a limiter
+// that has since been closed, so that neither breaks the response.
+func (c *charge) refundIf(test func(status int) bool, status int, release func(context.Context, ratelimit.Decision) error) {
+	if c.isRefunded || !c.decision.Allowed() {
+		return
+	}
+	defer c.recoverRefund()
+	if test(status) {
+		c.isRefunded = true
+		// The response waits for the store, or the client's next request could reach another process first.
+		if err := release(context.Background(), c.decision); err != nil {
+			panic(err)
+		}
+	}
+}
+
+// recoverRefund, when deferred, turns a panic into a warning.
+func (c *charge) recoverRefund() {
+	if cause := recover(); cause != nil {
+		c.limit.warn(fmt.Sprint("refund_failed: permits were not given back: ", cause,
+			"; RefundIf must not panic, and the limiter must stay open until the server has shut down"))
+	}
+}
+
+// deservesRefund returns whether RefundIf accepts the final status, and false if it panics. If outer code has replaced
+// the handler's error status, RefundIf must accept that too, or wrong passwords could be free.
+func (c *charge) deservesRefund(status int) bool {
+	defer c.recoverRefund()
+	written := int(c.written.Load())
+	if written >= http.StatusBadRequest && written != status && !c.limit.options.RefundIf(written) {
+		return false
+	}
+	return c.limit.options.RefundIf(status)
+}
+
+// unknownStatus stands for a status that has bypassed our writer.
+const unknownStatus = -1
+
+// revokeRefund charges refunded permits again, unless the final status is known and RefundIf accepts it too.
+func (c *charge) revokeRefund(status int) {
+	// A limit that failed open took nothing.
+	if !c.isRefunded || c.decision.DecidedBy() == ratelimit.DecidedByNobody {
+		return
+	}
+	if status != unknownStatus && c.deservesRefund(status) {
+		return
+	}
+	c.isRefunded = false
+	// Unlike a check, a charge counts even if other requests have taken the permits since the refund.
+	if _, err := c.key.Charge(uint64(c.decision.Cost)); err != nil {
+		c.limit.warn("failed: a request is not limited: " + err.Error())
+	}
+}
