@@ -20,14 +20,23 @@ final class Charge {
     final Limiter view;
     final Key key;
     final Decision decision;
+    /** Tells apart the items of a batch that pass one filter in parallel. */
+    final Thread thread = Thread.currentThread();
+
     State state;
+    /** The status with which the chain behind an inner filter has returned, or 0. The final status can differ. */
+    int innerStatus;
 
     Charge(RateLimitFilter filter, Limiter view, Key key, Decision decision) {
         this.filter = filter;
         this.view = view;
         this.key = key;
         this.decision = decision;
-        state = decision != null && decision.isAllowed() ? State.HELD : State.CLOSED;
+        state = isAllowed() ? State.HELD : State.CLOSED;
+    }
+
+    boolean isAllowed() {
+        return decision != null && decision.isAllowed();
     }
 
     /** Returns whether both have checked the request against one counter. */

@@ -105,7 +105,8 @@ public final class FilterBuilder implements Cloneable {
      * that only a successful one has. If the test throws, there is a warning, and no refund.
      *
      * <p>The refund runs in the request's thread after the servlet has returned, or when an asynchronous response is
-     * complete. A servlet that throws gets no refund.
+     * complete. A servlet that throws gets no refund. Inside another limit, the test gets the status that the outermost
+     * limit sees. If a filter between them has replaced a status of 400 or above, both must pass.
      *
      * <p>After an asynchronous response, a virtual thread sends a refund to a network store in the background. Tomcat
      * holds a monitor at that point, so waiting would pin the thread.

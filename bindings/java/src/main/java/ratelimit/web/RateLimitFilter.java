@@ -10,6 +10,7 @@ import jakarta.servlet.ServletRequest;
 import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
+import jakarta.servlet.http.HttpServletResponseWrapper;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
@@ -35,6 +36,9 @@ import ratelimit.web.FilterBuilder.OnMissingKey;
  * Nested limits all apply, outermost first. If one denies a request, the inner ones are not checked, and the permits of
  * the outer ones are {@linkplain FilterBuilder#rollBack rolled back}. A filter counts a request once, even if it is
  * also mapped for forwards, error pages and asynchronous dispatches.
+ *
+ * <p>Code that calls a filter for each item of a batch is charged for each. Once that filter has allowed an item, its
+ * denials roll nothing back.
  */
 public final class RateLimitFilter implements Filter {
     private static final int PANICKED = 107;
@@ -78,26 +82,40 @@ public final class RateLimitFilter implements Filter {
             chain.doFilter(request, response);
             return;
         }
-        if (http.getAttribute(Exchange.NAME) instanceof Exchange outer) {
-            DispatcherType type = request.getDispatcherType();
-            boolean isDue = type == DispatcherType.REQUEST || outer.reopen(this, type);
-            if (!isDue || passes(http, httpResponse, outer)) {
-                chain.doFilter(request, response);
-            }
+        if (!(http.getAttribute(Exchange.NAME) instanceof Exchange outer)) {
+            filterOutermost(http, httpResponse, chain, new Exchange(List.of()));
             return;
         }
-        Exchange exchange = new Exchange();
-        http.setAttribute(Exchange.NAME, exchange);
-        HeadersResponse wrapped = new HeadersResponse(httpResponse, exchange);
-        if (passes(http, wrapped, exchange)) {
+        DispatcherType type = request.getDispatcherType();
+        // An include cannot set a status, and an error page has that of the servlet before it.
+        boolean hasOwnStatus = type != DispatcherType.INCLUDE && type != DispatcherType.ERROR;
+        if (type != DispatcherType.REQUEST && !outer.reopen(this, type)) {
+            chain.doFilter(request, response);
+        } else if (outer.isSettled() && hasOwnStatus) {
+            filterOutermost(http, httpResponse, chain, outer.next());
+        } else if (passes(http, httpResponse, outer)) {
+            chain.doFilter(request, response);
+            if (options.refundIf != null && !request.isAsyncStarted()) {
+                outer.noteStatus(this, httpResponse.getStatus());
+            }
+        }
+    }
+
+    /** Limits a request, and applies the headers and refunds of this filter and of those inside it. */
+    private void filterOutermost(
+            HttpServletRequest request, HttpServletResponse response, FilterChain chain, Exchange exchange)
+            throws IOException, ServletException {
+        request.setAttribute(Exchange.NAME, exchange);
+        HeadersResponse wrapped = new HeadersResponse(response, exchange);
+        if (passes(request, wrapped, exchange)) {
             // If this throws, there is no response of the handler, and no refund.
             chain.doFilter(request, wrapped);
         }
         wrapped.writeHeaders();
         if (request.isAsyncStarted()) {
-            request.getAsyncContext().addListener(new Settle(exchange, httpResponse));
+            request.getAsyncContext().addListener(new Settle(exchange, response));
         } else {
-            exchange.settle(httpResponse, false);
+            exchange.settle(response, false);
         }
     }
 
@@ -142,7 +160,7 @@ public final class RateLimitFilter implements Filter {
             }
             warn("closed: the limiter is closed, so requests get status 503; close it after the server has shut down");
             exchange.add(this);
-            exchange.deny(response, List.of());
+            exchange.deny(this, response, List.of());
             response.sendError(HttpServletResponse.SC_SERVICE_UNAVAILABLE);
             return false;
         } catch (RateLimitException error) {
@@ -161,7 +179,7 @@ public final class RateLimitFilter implements Filter {
             dryRunLog.write(decision.kind() + ", policy " + decision.policy(), name(decision.policy()), request);
             return true;
         }
-        LimitedResponse denial = exchange.deny(response, RequestKey.lines(request, "Accept"));
+        LimitedResponse denial = exchange.deny(this, response, RequestKey.lines(request, "Accept"));
         if (options.onDenied == null) {
             send(response, denial);
         } else {
@@ -186,7 +204,7 @@ public final class RateLimitFilter implements Filter {
             return true;
         }
         List<byte[]> accept = RequestKey.lines(request, "Accept");
-        exchange.deny(response, accept);
+        exchange.deny(this, response, accept);
         send(response, LimitedResponse.missingKey(accept));
         return false;
     }
@@ -224,7 +242,7 @@ public final class RateLimitFilter implements Filter {
     void refund(Charge charge, HttpServletResponse response, boolean holdsMonitor) {
         try {
             // Always on this thread: the server recycles the response afterwards.
-            if (options.refundIf == null || !options.refundIf.test(response)) {
+            if (options.refundIf == null || !deservesRefund(charge, response)) {
                 return;
             }
             if (holdsMonitor && handoff.isNeeded(charge.view)) {
@@ -235,6 +253,21 @@ public final class RateLimitFilter implements Filter {
         } catch (RuntimeException error) {
             warnOfFailedRefund(error);
         }
+    }
+
+    /** If outer code has replaced an error status, refundIf must accept that too, or wrong passwords could be free. */
+    private boolean deservesRefund(Charge charge, HttpServletResponse response) {
+        int status = charge.innerStatus;
+        if (status < HttpServletResponse.SC_BAD_REQUEST || status == response.getStatus()) {
+            return options.refundIf.test(response);
+        }
+        HttpServletResponse replaced = new HttpServletResponseWrapper(response) {
+            @Override
+            public int getStatus() {
+                return status;
+            }
+        };
+        return options.refundIf.test(replaced) && options.refundIf.test(response);
     }
 
     private void refundOrWarn(Charge charge) {
