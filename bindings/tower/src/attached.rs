@@ -1,5 +1,6 @@
 //! The limits that are attached to a request's route.
 
+use crate::batch::Batch;
 use crate::settings::{Chosen, Picked, Settings};
 use http::Extensions;
 use ratelimit_core::http::AttachedLimit;
@@ -17,6 +18,7 @@ pub(crate) struct Attached {
     /// Of the key that was checked, if there are dry runs.
     pub(crate) fingerprint: u32,
     outer: Option<Arc<Attached>>,
+    batch: Batch,
 }
 
 /// Returns the decisions of the limits that wrap a handler, outermost first, including dry runs. A limit has no
@@ -44,7 +46,25 @@ impl Attached {
         decision: Option<Decision>,
         outer: Option<Arc<Attached>>,
     ) -> Attached {
-        Attached { settings: Arc::clone(settings), picked, decision, fingerprint: 0, outer }
+        Attached { settings: Arc::clone(settings), picked, decision, fingerprint: 0, outer, batch: Batch::default() }
+    }
+
+    /// Adds this entry to the extensions of a request that goes on to the inner service.
+    pub(crate) fn pass_on(&self, extensions: &mut Extensions) {
+        if self.decision.is_some() {
+            for outer in self.outer_limits() {
+                outer.batch.note_allowed_by(&self.settings);
+            }
+        }
+        // A clone would count as a copy of the request, and allocate.
+        let mut entry = Attached::new(&self.settings, self.picked.clone(), self.decision, self.outer.clone());
+        entry.fingerprint = self.fingerprint;
+        extensions.insert(entry);
+    }
+
+    /// Returns whether this layer has allowed a copy of the request, such as an earlier item of a batch.
+    pub(crate) fn has_allowed_a_copy(&self) -> bool {
+        self.outer_limits().any(|outer| outer.batch.was_allowed_by(&self.settings))
     }
 
     /// Removes the enclosing layer's entry from the extensions.
@@ -90,9 +110,9 @@ impl Attached {
         Some(decision.map_or(AttachedLimit::not_asked(terms), |decision| AttachedLimit::new(terms, decision)))
     }
 
-    /// Calls a function with the limits of all layers, outermost first. `is_denied` is whether this layer denies the
-    /// request.
-    pub(crate) fn with_all<T>(&self, is_denied: bool, call: impl FnOnce(&[AttachedLimit<'_>]) -> T) -> T {
+    /// Calls a function with the limits of all layers, outermost first. `rolls_back` is whether this layer's denial
+    /// rolls back the others.
+    pub(crate) fn with_all<T>(&self, rolls_back: bool, call: impl FnOnce(&[AttachedLimit<'_>]) -> T) -> T {
         let own = self.entry(self.decision.as_ref());
         if !self.has_outer() {
             // Most requests have one limit, which needs no allocation.
@@ -100,7 +120,7 @@ impl Attached {
         }
         let outer: Vec<_> = self
             .outer_limits()
-            .map(|one| (one, if is_denied { one.shown_after_inner_denial() } else { one.decision }))
+            .map(|one| (one, if rolls_back { one.shown_after_inner_denial() } else { one.decision }))
             .collect();
         let entries = outer.iter().rev().filter_map(|(one, decision)| one.entry(decision.as_ref()));
         call(&entries.chain(own).collect::<Vec<_>>())

@@ -20,9 +20,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// A response extension that tells outer layers that an inner one has written the headers for all limits.
-#[derive(Clone, Copy)]
-struct HeadersWritten {
-    is_denied: bool,
+#[derive(Clone, Copy, PartialEq)]
+enum HeadersWritten {
+    Allowed,
+    /// The outer limits are rolled back.
+    Denied,
+    /// The denying layer has allowed an earlier item of a batch. That work has run, so the outer limits keep their
+    /// permits.
+    DeniedAfterWork,
 }
 
 /// What a layer decided about a request.
@@ -188,8 +193,9 @@ impl Charge {
     #[inline(never)]
     fn refund(&self, status: StatusCode, headers: &HeaderMap, inner: Option<HeadersWritten>) -> Option<PendingRefund> {
         let outcome = match inner {
-            Some(HeadersWritten { is_denied: true }) => Outcome::RefusedWithin,
-            _ => Outcome::Status(status.as_u16()),
+            Some(HeadersWritten::Denied) => Outcome::RefusedWithin,
+            Some(HeadersWritten::DeniedAfterWork) => return None,
+            Some(HeadersWritten::Allowed) | None => Outcome::Status(status.as_u16()),
         };
         let (Some(limited), Some(key), Some(decision)) = (self.attached.limited(), &self.key, &self.attached.decision)
         else {
@@ -217,18 +223,23 @@ impl Charge {
 
     /// Writes the headers unless an inner layer has, and marks the response for outer layers.
     fn finish<B>(&self, response: &mut Response<B>, inner: Option<HeadersWritten>) {
+        let own = match self.is_denied {
+            false => HeadersWritten::Allowed,
+            true if self.attached.has_allowed_a_copy() => HeadersWritten::DeniedAfterWork,
+            true => HeadersWritten::Denied,
+        };
         if inner.is_none() {
-            self.write_headers(response.headers_mut());
+            self.write_headers(response.headers_mut(), own == HeadersWritten::Denied);
         }
         if self.attached.has_outer() {
-            response.extensions_mut().insert(inner.unwrap_or(HeadersWritten { is_denied: self.is_denied }));
+            response.extensions_mut().insert(inner.unwrap_or(own));
         }
     }
 
     #[inline(never)]
-    fn write_headers(&self, headers: &mut HeaderMap) {
+    fn write_headers(&self, headers: &mut HeaderMap, rolls_back: bool) {
         let warned = &self.attached.settings.warned_of_names;
-        self.attached.with_all(self.is_denied, |limits| {
+        self.attached.with_all(rolls_back, |limits| {
             fields::write(headers, limits);
             if limits.len() > 1
                 && warned.is_due()

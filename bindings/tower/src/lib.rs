@@ -32,6 +32,7 @@
 //! No lock is held across an await, and request and response bodies are not modified.
 
 mod attached;
+mod batch;
 mod body;
 mod charge;
 #[cfg(feature = "shared")]

@@ -66,7 +66,7 @@ where
         if charge.is_denied {
             return ResponseFuture::denied(denial_response(&charge, &request.into_parts().0));
         }
-        request.extensions_mut().insert(charge.attached.clone());
+        charge.attached.pass_on(request.extensions_mut());
         ResponseFuture { state: State::Passing { inner: self.inner.call(request), charge } }
     }
 }
@@ -100,7 +100,7 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         if charge.is_denied {
             return ResponseFuture::denied(denial_response(&charge, &parts));
         }
-        parts.extensions.insert(charge.attached.clone());
+        charge.attached.pass_on(&mut parts.extensions);
         let inner = self.inner.call(Request::from_parts(parts, body));
         ResponseFuture { state: State::Passing { inner, charge } }
     }
@@ -129,7 +129,7 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
             if charge.is_denied {
                 return State::Denied { response: Some(denial_response(&charge, &parts)) };
             }
-            parts.extensions.insert(charge.attached.clone());
+            charge.attached.pass_on(&mut parts.extensions);
             State::Passing { inner: inner.call(Request::from_parts(parts, body)), charge }
         };
         ResponseFuture { state: State::Deciding { later: Box::pin(later) } }

@@ -49,7 +49,7 @@ where
             if charge.is_denied {
                 return Ok(denial_response(&charge, &parts));
             }
-            parts.extensions.insert(charge.attached.clone());
+            charge.attached.pass_on(&mut parts.extensions);
             // A disconnect drops this future: first the handler, then the lease.
             let mut response = inner.call(Request::from_parts(parts, body)).await?;
             charge.settle(&mut response);

@@ -1,5 +1,6 @@
 //! The layer before real servers, over sockets.
 
+mod batches;
 mod concurrency;
 mod grpc;
 mod keys;
