@@ -24,10 +24,18 @@ def program_of(page: str) -> str:
     return "".join(parts)
 
 
+def configuration() -> str:
+    """Returns the quick start's key and group, without the limit in the block's last paragraph."""
+    block: str = BLOCK.findall(QUICK_START.read_text("utf-8"))[1]
+    return block.rpartition("\n\n")[0] + "\n"
+
+
 def pasted(recipe: str, first_line: int = 0) -> str:
     """Returns the quick start's application with a recipe in place of its limit, starting at `first_line`."""
     application = BLOCK.findall(QUICK_START.read_text("utf-8"))[0]
     before, after = LIMIT_LINE.split(application)
+    if "by_ip(" not in recipe:
+        before += configuration()
     padding = "\n" * (first_line - 2 - before.count("\n"))
     return f"\n{before}{padding}{recipe}{after}"
 

@@ -9,6 +9,7 @@ curl -i http://127.0.0.1:8000/
 curl -i 'http://127.0.0.1:8000/search?text=apple'
 """
 
+import os
 import sys
 
 from django.conf import settings
@@ -16,16 +17,19 @@ from django.core.management import execute_from_command_line
 from django.http import HttpRequest, HttpResponse
 from django.urls import path
 
-from ratelimit.web import RateLimit
+from ratelimit.web import Limits, by_ip
+
+client_ip = by_ip()  # Behind a proxy, add the setting from docs/guides/proxies.md.
+limits = Limits(key=client_ip, store=os.environ.get("REDIS_URL", "memory://"), on_store_error="local")
 
 settings.configure(
     ALLOWED_HOSTS=["127.0.0.1", "localhost"],
     ROOT_URLCONF=__name__,
     MIDDLEWARE=["ratelimit.web.django.RateLimitMiddleware"],
-    RATELIMIT={"limit": "300/minute", "name": "address"},
+    RATELIMIT=limits.limit("300/minute", name="address"),
 )
 
-searches = RateLimit("bucket 5 + 1/s", name="search")
+searches = limits.limit("bucket 5 + 1/s", name="search")
 
 
 def greet(_: HttpRequest) -> HttpResponse:

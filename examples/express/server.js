@@ -4,17 +4,22 @@
 //     npm install ../../target/npm/*.tgz
 //     npm start
 import express from "express";
-import { byHeader, rateLimit } from "ratelimit-rs/express";
+import { byHeader, byIp, rateLimit } from "ratelimit-rs/express";
+
+// All limits have this configuration. Without REDIS_URL, each process counts in memory.
+const common = {
+  key: byIp(), // Behind a proxy, add the setting from docs/guides/proxies.md.
+  store: process.env.REDIS_URL,
+  onStoreError: "local",
+};
 
 const app = express();
 
-// Behind one proxy, such as nginx or a load balancer: app.set("trust proxy", 1);
-
 // Each client may send 100 requests a minute.
-app.use(rateLimit("100/minute", { name: "site" }));
+app.use(rateLimit("100/minute", { ...common, name: "site" }));
 
 // Only failed logins count: a successful one is refunded.
-const logins = rateLimit("sliding 5/minute", { name: "login", refundIf: (status) => status < 400 });
+const logins = rateLimit("sliding 5/minute", { ...common, name: "login", refundIf: (status) => status < 400 });
 app.post("/login", logins, express.json(), (request, response) => {
   const isRight = request.body?.password === "open sesame";
   response.status(isRight ? 200 : 401).json({ welcome: isRight });
@@ -23,7 +28,8 @@ app.post("/login", logins, express.json(), (request, response) => {
 // Each API key may send a burst of 10 requests, and 1 per second after that.
 const KEYS = new Set(["key-of-ada", "key-of-bob"]);
 const isKnown = (request, response, next) => (KEYS.has(request.get("x-api-key")) ? next() : response.sendStatus(401));
-app.get("/api", isKnown, rateLimit("bucket 10 + 1/s", { name: "api", key: byHeader("x-api-key") }), (_, response) => {
+const perKey = rateLimit("bucket 10 + 1/s", { ...common, name: "api", key: byHeader("x-api-key") });
+app.get("/api", isKnown, perKey, (_, response) => {
   response.json({ hello: "world" });
 });
 

@@ -9,12 +9,16 @@ curl -i -H 'X-API-Key: key-of-ada' http://127.0.0.1:8000/items
 curl -i -X POST 'http://127.0.0.1:8000/login?name=ada&password=wrong'
 """
 
+import os
 from typing import Annotated, NamedTuple
 
 from fastapi import Depends, FastAPI, Header, HTTPException, Request
 from fastapi.middleware.cors import CORSMiddleware
 
-from ratelimit.web import RateLimit, RateLimitMiddleware, by_ip
+from ratelimit.web import Limits, RateLimitMiddleware, by_ip
+
+client_ip = by_ip()  # Behind a proxy, add the setting from docs/guides/proxies.md.
+limits = Limits(key=client_ip, store=os.environ.get("REDIS_URL", "memory://"), on_store_error="local")
 
 
 class Account(NamedTuple):
@@ -26,7 +30,7 @@ class Account(NamedTuple):
 
 ACCOUNTS = {"key-of-ada": Account("ada", "free"), "key-of-bob": Account("bob", "paid")}
 PASSWORDS = {"ada": "correct horse"}
-PLANS = {"free": RateLimit("5/minute", name="free"), "paid": RateLimit("1000/minute", name="paid")}
+PLANS = {"free": limits.limit("5/minute", name="free"), "paid": limits.limit("1000/minute", name="paid")}
 
 
 async def authenticate(request: Request, x_api_key: Annotated[str, Header()]) -> None:
@@ -36,17 +40,19 @@ async def authenticate(request: Request, x_api_key: Annotated[str, Header()]) ->
     request.state.account = ACCOUNTS[x_api_key]
 
 
-by_plan = RateLimit(lambda request: PLANS[request.state.account.plan], key=lambda request: request.state.account.name)
+by_plan = limits.limit(
+    lambda request: PLANS[request.state.account.plan], key=lambda request: request.state.account.name, name="plan"
+)
 # Three failed logins per hour for each name and IP address. Successful logins are refunded.
-failed_logins = RateLimit(
+failed_logins = limits.limit(
     "sliding 3/hour",
-    key=[by_ip, lambda request: request.query_params.get("name")],
+    key=[client_ip, lambda request: request.query_params.get("name")],
     refund_if=lambda status: status < 400,
     name="failed-logins",
 )
 
 app = FastAPI()
-app.add_middleware(RateLimitMiddleware, limit="300/minute", name="address")
+app.add_middleware(RateLimitMiddleware, limit=limits.limit("300/minute", name="address"))
 # Added last, so it is outermost and 429 responses get CORS headers too.
 app.add_middleware(CORSMiddleware, allow_origins=["https://shop.example"], expose_headers=["RateLimit", "Retry-After"])
 

@@ -4,22 +4,29 @@
 //     npm install ../../target/npm/*.tgz
 //     npm start
 import Fastify from "fastify";
-import { rateLimit } from "ratelimit-rs/fastify";
+import { byIp, rateLimit } from "ratelimit-rs/fastify";
 
-// Behind one proxy, such as nginx or a load balancer: Fastify({ trustProxy: 1 }).
+// All limits have this configuration. Without REDIS_URL, each process counts in memory.
+const common = {
+  key: byIp(), // Behind a proxy, add the setting from docs/guides/proxies.md.
+  store: process.env.REDIS_URL,
+  onStoreError: "local",
+};
+
 const app = Fastify();
 
 // Each client may send 100 requests a minute. Register the plugin before the routes.
-await app.register(rateLimit, { limit: "100/minute", name: "site" });
+await app.register(rateLimit, { ...common, limit: "100/minute", name: "site" });
 
 // Only failed logins count: a successful one is refunded.
-const logins = { limit: "sliding 5/minute", name: "login", refundIf: (status) => status < 400 };
+const logins = { ...common, limit: "sliding 5/minute", name: "login", refundIf: (status) => status < 400 };
 app.post("/login", { config: { rateLimit: logins } }, async (request, reply) => {
   const isRight = request.body?.password === "open sesame";
   return reply.code(isRight ? 200 : 401).send({ welcome: isRight });
 });
 
-app.get("/search", { config: { rateLimit: "bucket 10 + 1/s" } }, async () => ({ found: [] }));
+const searches = { ...common, limit: "bucket 10 + 1/s", name: "search" };
+app.get("/search", { config: { rateLimit: searches } }, async () => ({ found: [] }));
 
 // Health checks are not limited at all.
 app.get("/health", { config: { rateLimit: false } }, async () => "healthy");

@@ -9,19 +9,24 @@ curl -i http://127.0.0.1:5000/
 curl -i -X POST -d name=ada -d password=wrong http://127.0.0.1:5000/login
 """
 
+import os
+
 from flask import Flask, abort, request
 
-from ratelimit.web import RateLimit, by_ip
+from ratelimit.web import Limits, by_ip
+
+client_ip = by_ip()  # Behind a proxy, add the setting from docs/guides/proxies.md.
+limits = Limits(key=client_ip, store=os.environ.get("REDIS_URL", "memory://"), on_store_error="local")
 
 PASSWORDS = {"ada": "correct horse"}
 
 app = Flask(__name__)
-RateLimit("300/minute", name="address").init_app(app)
+limits.limit("300/minute", name="address").init_app(app)
 
 # Three failed logins per hour for each name and IP address. Successful logins are refunded.
-failed_logins = RateLimit(
+failed_logins = limits.limit(
     "sliding 3/hour",
-    key=[by_ip, lambda request: request.form.get("name")],
+    key=[client_ip, lambda request: request.form.get("name")],
     refund_if=lambda status: status < 400,
     name="failed-logins",
 )

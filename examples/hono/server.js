@@ -6,7 +6,14 @@
 import { serve } from "@hono/node-server";
 import { Hono } from "hono";
 import { cors } from "hono/cors";
-import { rateLimit } from "ratelimit-rs/hono";
+import { byIp, rateLimit } from "ratelimit-rs/hono";
+
+// All limits have this configuration. Without REDIS_URL, each process counts in memory.
+const common = {
+  key: byIp(), // Behind a proxy, add the setting from docs/guides/proxies.md.
+  store: process.env.REDIS_URL,
+  onStoreError: "local",
+};
 
 const app = new Hono();
 
@@ -14,18 +21,18 @@ const app = new Hono();
 app.use(cors());
 
 // Each client may send 100 requests a minute.
-// Behind one proxy, such as nginx or a load balancer: { key: byIp({ trustedProxies: 1 }) }.
-app.use(rateLimit("100/minute", { name: "site" }));
+app.use(rateLimit("100/minute", { ...common, name: "site" }));
 
 // Only failed logins count: a successful one is refunded.
-const logins = rateLimit("sliding 5/minute", { name: "login", refundIf: (status) => status < 400 });
+const logins = rateLimit("sliding 5/minute", { ...common, name: "login", refundIf: (status) => status < 400 });
 app.post("/login", logins, async (context) => {
   const { password } = await context.req.json();
   const isRight = password === "open sesame";
   return context.json({ welcome: isRight }, isRight ? 200 : 401);
 });
 
-app.get("/search", rateLimit("bucket 10 + 1/s", { name: "search" }), (context) => context.json({ found: [] }));
+const searches = rateLimit("bucket 10 + 1/s", { ...common, name: "search" });
+app.get("/search", searches, (context) => context.json({ found: [] }));
 
 serve({ fetch: app.fetch, port: Number(process.env.PORT ?? 3000), hostname: "127.0.0.1" }, ({ port }) => {
   console.log(`listening on http://127.0.0.1:${port}`);

@@ -1,5 +1,6 @@
 // Pastes one recipe into the quick start's application, and serves it.
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
@@ -7,9 +8,10 @@ import { pathToFileURL } from "node:url";
 import { blocksOf } from "../support/pages.mjs";
 import { served } from "../support/servers.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
-import { folder } from "./recipes.mjs";
+import { behindProxy, folder } from "./recipes.mjs";
 
 export const RECIPE_PAGES = ["docs/guides/recipes.md", "docs/guides/proxies.md"];
+const REDIS = "redis://127.0.0.1:6379";
 const LIMIT_LINE = /^app\.use\(rateLimit\(.*\n/m;
 
 const read = (page) => readFileSync(join(import.meta.dirname, "../../..", page), "utf8");
@@ -41,12 +43,29 @@ export function changed(code, part, replacement) {
   return result;
 }
 
+const [APPLICATION, WITH_STORE] = blocksOf(read("docs/quickstart/javascript.md"));
+const CONFIGURATION = WITH_STORE.replace(LIMIT_LINE, "");
+
+/** The quick start's limit of 5 requests a minute, which needs its configuration. */
+export const [SITE_LIMIT] = LIMIT_LINE.exec(WITH_STORE);
+
+/**
+ * Returns a recipe below the quick start's configuration, unless it has its own. Without a `store`, it counts in
+ * `memory://`, under new names.
+ */
+export function configured(code, store) {
+  const program = behindProxy(code.includes("byIp(") ? code : CONFIGURATION + code);
+  if (!program.includes(REDIS)) return program;
+  if (store !== undefined) return program.replace(REDIS, store);
+  return program.replace(REDIS, "memory://").replace(/name: "(?=[a-z])/g, `name: "${randomUUID()}.`);
+}
+
 let programs = 0;
 
-/** Serves the quick start with `code` in place of its limit. Unlike `serve`, this adds and merges no imports. */
+/** Serves the quick start with `code` in place of its limit. Unlike `serve`, this merges no imports. */
 export async function paste(context, code, names = "") {
-  const [application] = blocksOf(read("docs/quickstart/javascript.md"));
-  const program = changed(changed(application, /^app\.listen\(.*\n/m, `export { app, ${names} };`), LIMIT_LINE, code);
+  const application = changed(APPLICATION, /^app\.listen\(.*\n/m, `export { app, ${names} };`);
+  const program = changed(application, LIMIT_LINE, configured(code));
   programs += 1;
   const file = join(folder, `pasted-${programs}.mjs`);
   writeFileSync(file, addLongDeadlines(program));

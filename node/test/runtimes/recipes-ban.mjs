@@ -1,18 +1,19 @@
 // Checks the recipe "Ban a client" in each framework of its table, and which requests escape the ban.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Controller, Get, Module } from "@nestjs/common";
+import { Controller, Get, Module, Req } from "@nestjs/common";
 import { APP_GUARD, NestFactory } from "@nestjs/core";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import Fastify from "fastify";
-import { Limiter, ManualClock } from "ratelimit-rs";
+import { ManualClock, shared } from "ratelimit-rs";
 import * as fastify from "ratelimit-rs/fastify";
 import * as nest from "ratelimit-rs/nest";
 import { setClock } from "ratelimit-rs/testing";
 import { seen, served } from "../support/servers.mjs";
+import { addLongDeadlines } from "../support/time.mjs";
 import { expectWarnings } from "../support/web-warnings.mjs";
-import { changed, inline, paste, recipeOf } from "./pasted-recipes.mjs";
-import { header, limits } from "./recipes.mjs";
+import { changed, configured, inline, paste, recipeOf, SITE_LIMIT, texts } from "./pasted-recipes.mjs";
+import { from, header, limits, next, passes, redis } from "./recipes.mjs";
 
 const TITLE = "Ban a client";
 const PREFLIGHT = {
@@ -24,25 +25,33 @@ const PREFLIGHT = {
 };
 const AsyncFunction = (async () => {}).constructor;
 
-/** Runs the recipe with a line of the table in place of its lines for Express, and returns its limiter. */
-function attach(code, start, names, around = (line) => line) {
-  const lines = code.replace(/^(import |app\.use).*\n/gm, "");
-  const all = { Limiter, ...names };
-  return new AsyncFunction(...Object.keys(all), `${lines}${around(inline(TITLE, start))}; return banned;`)(
-    ...Object.values(all),
-  );
+/** Runs the recipe with other `lines` in place of those for Express, and returns its limiter. */
+function attach(code, lines, names) {
+  const program = addLongDeadlines(configured(code + lines)).replace(/^(import |app\.use).*\n/gm, "");
+  const all = { shared, ...names };
+  return new AsyncFunction(...Object.keys(all), `${program}; return banned;`)(...Object.values(all));
 }
 
-async function onFastify(context, code, ownLimit, limit) {
+/** Returns the page's registrations, in its order. `limit` replaces the policy, and `hook` goes where the page says. */
+function fastifySteps(limit, hook = "") {
+  const steps = texts
+    .get(TITLE)
+    .match(/await app\.register[^`]*/g)
+    .join("\n");
+  return changed(changed(steps, 'limit: "sliding 100/minute"', hook + limit), "...storage", `${hook} ...storage`);
+}
+
+async function onFastify(context, code, ownLimit, steps) {
   const app = Fastify();
-  await app.register(fastify.rateLimit, limit);
-  const banned = await attach(code, "await app.register", { app, rateLimit: fastify.rateLimit });
+  const banned = await attach(code, steps, { app, rateLimit: fastify.rateLimit, byIp: fastify.byIp });
   app.addHook("preValidation", async (request) => {
     request.user = "ada";
   });
   app.get("/", async () => "");
   app.get("/own", { config: { rateLimit: ownLimit } }, async () => "");
   app.get("/exempt", { config: { rateLimit: false } }, async () => "");
+  app.get("/settle", (request) => fastify.settle(request, 3).then(() => ""));
+  app.get("/refund", (request) => fastify.refund(request).then(() => ""));
   await app.ready();
   return { banned, ...(await served(context, app.server)) };
 }
@@ -55,11 +64,14 @@ async function onNest(context, code, ...adapter) {
     const method = Object.getOwnPropertyDescriptor(Shop.prototype, path);
     for (const decorate of [Get(path), ...decorators]) decorate(Shop.prototype, path, method);
   }
+  Shop.prototype.refund = (request) => nest.refund(request);
+  Get("refund")(Shop.prototype, "refund", Object.getOwnPropertyDescriptor(Shop.prototype, "refund"));
+  Req()(Shop.prototype, "refund", 0);
   Controller()(Shop);
   class App {}
   const providers = [];
-  const names = { providers, APP_GUARD, rateLimit: nest.rateLimit };
-  const banned = await attach(code, "{ provide", names, (line) => `providers.push(${line})`);
+  const names = { providers, APP_GUARD, rateLimit: nest.rateLimit, byIp: nest.byIp };
+  const banned = await attach(code, `providers.push(${inline(TITLE, "{ provide")})`, names);
   const canActivate = (call) => call.switchToHttp().getRequest().headers["x-token"] !== "wrong";
   providers.push({ provide: APP_GUARD, useValue: { canActivate } });
   Module({ imports: [nest.RateLimitModule.forRoot("sliding 5/minute")], controllers: [Shop], providers })(App);
@@ -71,8 +83,8 @@ async function onNest(context, code, ...adapter) {
 
 function onExpress(context, code) {
   const program = `app.get("/exempt", (_, response) => response.end());
-    ${code}
-    app.get("/own", rateLimit("sliding 3/minute", { name: "own" }), (_, response) => response.end());`;
+    ${code}${SITE_LIMIT}
+    app.get("/own", rateLimit("sliding 3/minute", { ...common, name: "own" }), (_, response) => response.end());`;
   return paste(context, program, "banned");
 }
 
@@ -82,15 +94,16 @@ const BY_USER = { limit: "sliding 3/minute", name: "own", key: (request) => requ
 const APPLICATIONS = {
   Express: [onExpress, ["/exempt"]],
   Fastify: [
-    (...given) => onFastify(...given, { limit: "sliding 3/minute", name: "own" }, { limit: "sliding 5/minute" }),
+    (...given) =>
+      onFastify(...given, { limit: "sliding 3/minute", name: "own" }, fastifySteps('limit: "sliding 5/minute"')),
     ["/exempt"],
   ],
   "Fastify, where a route's max replaces the plugin's": [
-    (...given) => onFastify(...given, { max: 3 }, { max: 5, timeWindow: 60_000 }),
+    (...given) => onFastify(...given, { max: 3 }, fastifySteps("max: 5, timeWindow: 60_000")),
     ["/exempt"],
   ],
   "Fastify, where a route inherits the plugin's hook": [
-    (...given) => onFastify(...given, BY_USER, { limit: "sliding 5/minute", hook: "preHandler" }),
+    (...given) => onFastify(...given, BY_USER, fastifySteps('limit: "sliding 5/minute"', 'hook: "preHandler",')),
     ["/exempt"],
   ],
   "Nest on Express": [onNest, ["/unknown"]],
@@ -116,7 +129,7 @@ for (const [name, [start, escaping]] of Object.entries(APPLICATIONS)) {
     await limits(app, "/", 5);
     assert.doesNotMatch(JSON.stringify((await app.ask("/")).headers), /bans|1000000/);
     seen.peer = "203.0.113.9";
-    new Function("banned", inline(TITLE, "banned.reset"))(app.banned);
+    await new Function("banned", `return ${inline(TITLE, "banned.reset")}`)(app.banned);
     await limits(app, "/own", 3);
     expectWarnings();
   });
@@ -129,3 +142,28 @@ for (const [name, [start, escaping]] of Object.entries(APPLICATIONS)) {
     assert.equal((await app.ask("/", PREFLIGHT)).status, 429);
   });
 }
+
+for (const [index, limit] of ['limit: "sliding 5/day"', 'max: "sliding 5/day"'].entries()) {
+  test(`beside a ban, two instances of Fastify with ${limit} share their limits, settle and refund`, async (context) => {
+    const own = { limit: "sliding 3/day", key: (request) => [request.user, index] };
+    const code = configured(recipeOf(TITLE), redis.url);
+    const start = () => onFastify(context, code, own, fastifySteps(limit, 'hook: "preHandler",'));
+    const [first, second] = [await start(), await start()];
+    const [payer, user] = [from(`198.18.${index}.1`), from(`198.18.${index}.2`)];
+    seen.peer = "10.0.0.1";
+    await passes(first, "/refund", 6, payer);
+    await passes(first, "/settle", 0, payer);
+    await limits(second, "/", 2, payer);
+    await passes(first, "/own", 1, user);
+    await limits(second, "/own", 1, user);
+    await first.banned.block(`198.18.${index}.3`, { ms: 3_600_000 });
+    await limits(second, "/", 0, from(`192.0.2.1, 198.18.${index}.3`));
+    expectWarnings();
+  });
+}
+
+test("beside a ban, a refund without a name reaches the limit of Nest's module", async (context) => {
+  const app = await onNest(context, recipeOf(TITLE));
+  seen.peer = "192.0.2.1";
+  assert.equal(await next(app, "/refund", 6), 200);
+});

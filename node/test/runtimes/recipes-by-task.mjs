@@ -8,7 +8,7 @@ import { blocksOf } from "../support/pages.mjs";
 import { until } from "../support/programs.mjs";
 import { seen, start, statuses } from "../support/servers.mjs";
 import { expectWarnings, warnings } from "../support/web-warnings.mjs";
-import { changed, inline, paste, texts } from "./pasted-recipes.mjs";
+import { changed, configured, inline, paste, SITE_LIMIT, texts } from "./pasted-recipes.mjs";
 import {
   from,
   header,
@@ -22,6 +22,7 @@ import {
   sections,
   serve,
   WEB,
+  withCommon,
   write,
 } from "./recipes.mjs";
 
@@ -46,27 +47,34 @@ const LOG_IN = {
 };
 
 /** Returns an application in Fastify, Koa or Hono that allows `count` requests. */
-function programIn(name, { create = `new ${name}()`, before = "", options = "", count = 3 }) {
+function programIn(name, { before = "", options = "", count = 3 }) {
   const [entry, limit] = [name.toLowerCase(), `{ limit: "sliding ${count}/day", ${options} }`];
   return [
     `import ${name === "Hono" ? "{ Hono }" : name} from "${entry}";`,
     `import { byIp, rateLimit } from "ratelimit-rs/${entry}";`,
-    `const app = ${create};`,
+    `const app = new ${name}();`,
     `${before};`,
     name === "Fastify" ? `await app.register(rateLimit, ${limit});` : `app.use(rateLimit(${limit}));`,
   ].join("\n");
 }
 
-/** Returns the applications of the table of addresses. `skip` is the code of that option for a row's `address`. */
-async function inOtherFrameworks(context, code, skip, count) {
-  const apps = [];
-  for (const [name, setting, address] of rowsOf("Read the address in your own code", 3)) {
-    const isOption = setting.startsWith("key:");
-    const options = `${isOption ? `${setting}, ` : ""}skip: (${address.split(".")[0]}) => ${skip(address)}`;
-    const program = programIn(name, { create: isOption ? undefined : setting, options, count });
-    apps.push(await serve(context, code.slice(0, code.indexOf("app.set")) + program));
+/** Returns a recipe's configuration and functions for another framework, without its lines for Express. */
+const functionsOf = (code, name) =>
+  configured(code.slice(0, code.indexOf("app.use"))).replaceAll("/express", `/${name.toLowerCase()}`);
+
+/** Serves a list in Express, Fastify, Koa and Hono. `skip` is the name of its function. */
+async function inEachFramework(context, code, skip, count) {
+  const apps = [await paste(context, code)];
+  for (const name of ["Fastify", "Koa", "Hono"]) {
+    const program = programIn(name, { options: `key: clientIp, skip: ${skip}`, count });
+    apps.push(await serve(context, functionsOf(code, name) + program));
   }
   return apps;
+}
+
+/** Drops warnings with this code. A call of `clientIp` warns once per process, so their number depends on earlier tests. */
+function tolerateWarnings(code) {
+  expectWarnings(...warnings.map(() => code));
 }
 
 const ADA = header("x-token", "ada-secret");
@@ -109,11 +117,17 @@ export const PASTED = {
       await limits(other, "/", 3);
     }
   },
-  "Limit each API key": whenPasted(async (app) => {
-    await limits(app, "/", 1000, header("x-api-key", "a"));
-    await passes(app, "/", 0, header("x-api-key", "b"));
-    assert.equal(await next(app, "/", 0), 403);
-  }),
+  async "Limit each API key"(context, code) {
+    const app = await paste(context, changed(code, "1000/", "10/"));
+    await limits(app, "/items", 10, header("x-api-key", "key-of-ada"));
+    assert.equal(await next(app, "/items", 0, header("x-api-key", "key-of-bob")), 200);
+    assert.equal(await next(app, "/items", 0), 401);
+    assert.equal(await next(app, "/items", 10, header("x-api-key", "invented")), 401);
+
+    const site = await paste(context, SITE_LIMIT + code);
+    for (const key of "abcde") assert.equal(await next(site, "/items", 0, header("x-api-key", key)), 401);
+    await limits(site, "/items", 0, header("x-api-key", "f"));
+  },
   "Count by address and user together": whenPasted(async (app) => {
     for (const peer of ["203.0.113.1", "203.0.113.2"]) {
       seen.peer = peer;
@@ -139,54 +153,56 @@ export const PASTED = {
     assert.equal((await app.ask("/key", from("2001:db8:1:3::1"))).body, digest);
   },
   async "Exempt some addresses"(context, code) {
-    const { isOffice, ...express } = await paste(context, code, "isOffice");
-    const apps = [express, ...(await inOtherFrameworks(context, code, (address) => `isOffice(${address})`, 20))];
-    seen.peer = "10.0.0.1";
-    for (const app of apps) {
+    for (const app of await inEachFramework(context, changed(code, "20/", "2/"), "isOffice", 2)) {
+      seen.peer = "10.0.0.1";
       for (const address of ["203.0.113.7", "::ffff:203.0.113.7", "2001:db8:1:2::3"])
-        await passes(app, "/", 21, from(address));
-      await limits(app, "/", 20, from("203.0.113.7, 192.0.2.1"));
-      await limits(app, "/", 20, from("192.0.2.2"));
+        await passes(app, "/", 3, from(address));
+      for (const chain of ["203.0.113.7, 192.0.2.1", "192.0.2.2", "2001:db8:2::3"])
+        await limits(app, "/", 2, from(chain));
+      expectWarnings();
+      seen.peer = undefined;
+      await limits(app, "/", 2);
+      tolerateWarnings(/^unknown_peer/);
     }
-    assert.equal(isOffice(undefined), false);
   },
   async "Deny some addresses"(context, code) {
-    seen.peer = "10.0.0.1";
-    for (const other of await inOtherFrameworks(context, code, (address) => `isWelcome({ ip: ${address} })`, 0)) {
-      await limits(other, "/", 0, from("192.0.2.1, 198.51.100.7"));
-      await passes(other, "/", 1, from("198.51.100.7, 192.0.2.1"));
+    for (const app of await inEachFramework(context, code, "isWelcome", 0)) {
+      for (const address of ["198.51.100.7", "::ffff:198.51.100.7", "64:ff9b::198.51.100.7", "2001:db8:bad:1::7"]) {
+        seen.peer = address;
+        const { status, headers } = await app.ask("/");
+        assert.deepEqual([status, headers["retry-after"]], [429, undefined]);
+        seen.peer = "10.0.0.1";
+        for (const chain of [address, `192.0.2.1, ${address}`]) await limits(app, "/", 0, from(chain));
+      }
+      await limits(app, "/", 0, from("198.51.100.7:4711"));
+      for (const chain of ["198.51.101.7", "198.51.100.7, 2001:db8:1::7"]) await passes(app, "/", 1, from(chain));
+      expectWarnings();
+      seen.peer = undefined;
+      await passes(app, "/", 1);
+      seen.peer = "198.51.100.7";
+      await limits(app, "/", 0, from("192.0.2.1"));
+      tolerateWarnings(/^(unknown_peer|untrusted_forwarding_field)/);
     }
-    const app = await paste(context, code);
-    for (const address of ["198.51.100.7", "::ffff:198.51.100.7", "64:ff9b::198.51.100.7", "2001:db8:bad:1::7"]) {
-      seen.peer = address;
-      const { status, headers } = await app.ask("/");
-      assert.deepEqual([status, headers["retry-after"]], [429, undefined]);
-      seen.peer = "10.0.0.1";
-      for (const chain of [address, `192.0.2.1, ${address}`]) await limits(app, "/", 0, from(chain));
-    }
-    await limits(app, "/", 0, from("198.51.100.7:4711"));
-    for (const chain of ["198.51.101.7", "198.51.100.7, 2001:db8:1::7"]) await passes(app, "/", 8, from(chain));
-    seen.peer = undefined;
-    await passes(app, "/", 8);
-    seen.peer = "198.51.100.7";
-    await limits(app, "/", 0, from("192.0.2.1"));
-    expectWarnings(/^untrusted_forwarding_field/);
   },
   // recipes-ban.mjs has the other frameworks, and what escapes a ban.
   async "Ban a client"(context, code, clock) {
-    const app = await paste(context, code);
-    seen.peer = "203.0.113.9";
+    const trap = `app.get("/trap", async (request, response) => {
+      response.json(await banned.block(${inline("Ban a client", "clientIp(")}, { ms: 1000 }));
+    });`;
+    const app = await paste(context, code + SITE_LIMIT + trap);
+    seen.peer = "10.0.0.1";
     clock.advance(3_599_000);
-    await limits(app, "/", 0);
+    await limits(app, "/", 0, from("192.0.2.1, 203.0.113.9"));
     clock.advance(1000);
-    await limits(app, "/", 5);
+    await limits(app, "/", 5, from("203.0.113.9"));
+    await app.ask("/trap", from("2001:db8:1:2::1"));
+    await limits(app, "/", 0, from("2001:db8:1:2::2"));
+    await passes(app, "/", 1, from("2001:db8:1:3::1"));
 
-    const store = `shared("1000000/second", { name: "bans", store: "${redis.url}", onStoreError: "local" })`;
-    const shared = changed(changed(code, "{ Limiter }", "{ shared }"), /new Limiter\(.*?\)/, store);
     // In another process, because limiters of one process share what they remember of the store.
-    const blocks = `import { shared } from "ratelimit-rs";\nawait ${store}.block("${seen.peer}", { ms: 3_600_000 });`;
-    execFileSync(process.execPath, [write(blocks)]);
-    await limits(await paste(context, changed(shared, /^banned\.block.*/m, "")), "/", 0);
+    const onRedis = configured(changed(code, "203.0.113.9", "203.0.113.99"), redis.url);
+    execFileSync(process.execPath, [write(changed(onRedis, /^app\.use.*/m, ""))]);
+    await limits(await paste(context, changed(onRedis, /^await banned.*/m, "")), "/", 0, from("203.0.113.99"));
   },
   async "Make retries count"(context, code, clock) {
     const app = await paste(context, code);
@@ -225,29 +241,29 @@ export const PASTED = {
     }
   },
   async "Log denials"(context, code) {
-    const logDenial = code.slice(0, code.indexOf("app.use"));
     const apps = [await paste(context, code)];
     for (const [name, before] of rowsOf("Log denials", 3)) {
-      const program = logDenial.replace("/express", `/${name.toLowerCase()}`) + programIn(name, { before, count: 5 });
+      const program = functionsOf(code, name) + programIn(name, { before, options: "key: clientIp", count: 5 });
       apps.push(await serve(context, program));
     }
     const { mock } = context.mock.method(console, "warn", () => {});
     for (const app of apps) {
       mock.resetCalls();
-      await passes(app, "/", 4);
-      assert.equal(JSON.parse((await app.ask("/")).body).status, 429);
+      seen.peer = "10.0.0.1";
+      await passes(app, "/", 4, from("203.0.113.9"));
+      assert.equal(JSON.parse((await app.ask("/", from("203.0.113.9"))).body).status, 429);
       await until(
         () => mock.callCount(),
         (count) => count > 0,
       );
-      assert.match(mock.calls.map((call) => call.arguments).join("\n"), /^denied \S+ for [\d.]+ s$/);
+      assert.match(mock.calls.map((call) => call.arguments).join("\n"), /^denied 203\.0\.113\.9 for [\d.]+ s$/);
     }
   },
   async "Read the remaining requests in a handler"(context, code) {
     const app = await paste(context, code);
     assert.equal((await app.ask("/quota")).body, '{"remaining":4}');
     const down = '{ name: "quota", store: () => Promise.reject(new Error("down")) }';
-    const open = await paste(context, changed(code, /rateLimit\(".*?"\)/, `rateLimit("3/day", ${down})`));
+    const open = await paste(context, changed(code, /rateLimit\(.*?\)/, `rateLimit("3/day", ${down})`));
     assert.equal((await open.ask("/quota")).body, '{"remaining":null}');
     assert.match(warnings.pop().message, /so calls are allowed/);
     const { disableLimits } = await load('import { disableLimits } from "ratelimit-rs/express";', "disableLimits");
@@ -278,7 +294,7 @@ export const PASTED = {
     clock.advance(1000);
     assert.equal((await sixth).body, '"results"');
     assert.equal((await mock.calls[6].result).atMs, 1000);
-    app.pace.block(seen.peer, { ms: 11_000 });
+    await app.pace.block(seen.peer, { ms: 11_000 });
     await limits(app, "/search", 0);
     seen.peer = "192.0.2.2";
     await passes(app, "/search", 4);
@@ -295,7 +311,7 @@ export const PASTED = {
     await passes(app, "/verify/0", 1, ada);
     assert.equal((await app.ask("/verify/314159", ada)).body, '"verified"');
     await limits(app, "/verify/0", 3, ada);
-    evaluate(inline("Reset a client from elsewhere", "codes.reset"), { codes: app.codes });
+    await evaluate(inline("Reset a client from elsewhere", "codes.reset"), { codes: app.codes });
     await limits(app, "/verify/0", 3, ada);
     assert.equal(await next(app, "/verify/0", 0, post({})), 403);
   },
@@ -338,17 +354,18 @@ export const PASTED = {
 export const ATTACHING = {
   async "Use one limit in several files"(context) {
     const blocks = blocksOf(sections.get(`${WEB}#Use one limit in several files`));
-    for (const block of blocks) write(block, /^\/\/ (\S+)/.exec(block)[1]);
+    for (const block of blocks) write(withCommon(block), /^\/\/ (\S+)/.exec(block)[1]);
     const app = await serve(context, blocks.at(-1));
     await passes(app, "/posts", 1, post({}));
     await limits(app, "/comments", 1, post({}));
     await limits(app, "/posts", 0, post({}));
 
-    const [, options] = /`(\{ limit: .*?\})`/.exec(sections.get(`${WEB}#Use one limit in several files`));
+    const [, options] = /`(\{ \.\.\.common, limit: .*?\})`/.exec(sections.get(`${WEB}#Use one limit in several files`));
+    seen.peer = "192.0.2.3";
     const fastify = await serve(
       context,
-      `${programIn("Fastify", { options: "enabled: false" })}
-      for (const path of ["/a", "/b"]) app.get(path, { config: { rateLimit: ${options} } }, async () => "");`,
+      withCommon(`${programIn("Fastify", { options: "enabled: false" })}
+      for (const path of ["/a", "/b"]) app.get(path, { config: { rateLimit: ${options} } }, async () => "");`),
     );
     await limits(fastify, "/a", 3);
     await limits(fastify, "/b", 0);

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { transformSync } from "esbuild";
 import { blocksOf } from "../support/pages.mjs";
 import { until } from "../support/programs.mjs";
-import { changed, paste } from "./pasted-recipes.mjs";
+import { changed, configured, paste } from "./pasted-recipes.mjs";
 import { limits, load, serve } from "./recipes.mjs";
 
 /** Returns the block of a guide that has `marker`. */
@@ -23,10 +23,11 @@ const limiter = (mode, policy = "sliding 2/day") =>
   `shared("${policy}", { name: "${randomUUID()}", ${failing(mode)} })`;
 const SHARED = 'import { redisThrough, shared } from "ratelimit-rs";\n';
 
-/** Serves a recipe with a failing limiter in place of its policy string or its own limiter. */
+/** Serves a recipe on the failing store, with a limit of 2 a day in place of its first. */
 function serveRecipe(context, marker, mode) {
-  const code = changed(blockOf("recipes.md", marker), /"sliding .*?"|new Limiter\(.*?\)/, limiter(mode));
-  return paste(context, SHARED + code);
+  const code = changed(blockOf("recipes.md", marker), /"(sliding|bucket) .*?"/, '"sliding 2/day"');
+  const program = changed(configured(code), /store: .*\n.*"local"/, failing(mode));
+  return paste(context, `import { redisThrough } from "ratelimit-rs";\n${program}`);
 }
 
 for (const [mode, status, remaining] of [

@@ -20,10 +20,14 @@ after(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
+/** Fills in the key of the manual's configuration as a reader does, for proxies in 10.0.0.0/8. */
+export const behindProxy = (code) =>
+  code.replaceAll("clientIp = byIp()", 'clientIp = byIp({ trustedProxies: ["10.0.0.0/8"] })');
+
 /** The text of each section, by `PAGE#TITLE`. Periods are made long, so that no window ends and no bucket fills in a test. */
 export const sections = new Map(
   pagesOf("web").flatMap(({ name, text }) =>
-    text
+    behindProxy(text)
       .replace(/^```(\w*)\n.*?^```$/gms, (block, language) => (["js", "ts"].includes(language) ? block : ""))
       .replace(/^app\.listen\(.*\n/gm, "")
       .replaceAll("redis://127.0.0.1:6379", redis.url)
@@ -37,6 +41,11 @@ export const sections = new Map(
 export const codeOf = (id) => blocksOf(sections.get(id)).join("");
 
 export const WEB = "docs/languages/javascript-web.md";
+
+/** Returns code below the configuration of javascript-web.md, with `byIp` from the code's own framework. */
+export function withCommon(code, entry = /ratelimit-rs\/(fastify|koa|hono)/.exec(code)?.[1] ?? "express") {
+  return codeOf(`${WEB}#One configuration`).replace(/express";.*/, `${entry}";`) + code;
+}
 
 /** What recipes without a framework of their own continue. The query says who has logged in. */
 const EXPRESS = `import express from "express";

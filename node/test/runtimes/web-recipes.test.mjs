@@ -1,8 +1,10 @@
 // Runs each web recipe of the pages, and sends requests until one is denied.
 import { createAdaptorServer } from "@hono/node-server";
+import { Body, Controller, Module, Post, UnauthorizedException, UseGuards } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -13,15 +15,16 @@ import { blocksOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { seen, served } from "../support/servers.mjs";
 import { expectWarnings, warnings } from "../support/web-warnings.mjs";
-import { RECIPE_PAGES, inline, recipeOf, texts } from "./pasted-recipes.mjs";
+import { RECIPE_PAGES, SITE_LIMIT, configured, inline, paste, recipeOf, texts } from "./pasted-recipes.mjs";
 import "./recipes-ban.mjs";
 import { ATTACHING, PASTED } from "./recipes-by-task.mjs";
 import "./recipes-in-outage.mjs";
 import {
   WEB, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, post, redis, sections,
-  serve, write,
+  serve, withCommon, write,
 } from "./recipes.mjs";
 import { stopwatch } from "../support/time.mjs";
+import { startWorker } from "./workerd.mjs";
 
 const QUICK_START = "docs/quickstart/javascript.md";
 const LOGIN = "docs/guides/login.md";
@@ -30,6 +33,7 @@ const guess = (address, username = "ada") => from(address, { username, password:
 const RIGHT = { username: "ada", password: "correct horse" };
 
 const YOURS = `import { type ExecutionContext, Module } from "@nestjs/common";
+${withCommon("", "nest").replace("const common", "export const common").replace(/^};/m, "} as const;")}
 export class LoginGuard {
   canActivate(context: ExecutionContext) {
     const request = context.switchToHttp().getRequest();
@@ -53,22 +57,32 @@ const sharesLimit = (limit) => async (context, code) => {
   for (const count of [limit, 0]) await limits(await serve(context, code), "/", count);
 };
 
+/** Each check gets a new client, because the sections use the same names in the store. */
+const onTwoInstances = (check) => async (context, code) =>
+  check(await serve(context, code), await serve(context, code), `2001:db8:${files}::1`);
+
 const FRAMEWORKS = {
-  Express: onApp(async (app) => {
-    await limits(app, "/reports", 5, post({}));
-    await limits(app, "/", 95);
+  Express: onTwoInstances(async (first, second, client) => {
+    await limits(first, "/reports", 5, from(client, {}));
+    await limits(second, "/reports", 0, from(client, {}));
+    await limits(second, "/", 95, from(client));
   }),
-  Fastify: onApp(async (app) => {
-    await limits(app, "/search", 10);
-    assert.equal(await next(app, "/reset", 0, post({})), 403);
-    for (const email of ["ada", "bob"]) await limits(app, "/reset", 5, post({ email }));
-    await limits(app, "/", 80);
-    await passes(app, "/health", 1);
+  Fastify: onTwoInstances(async (first, second, client) => {
+    await limits(first, "/search", 10, from(client));
+    await limits(second, "/search", 0, from(client));
+    assert.equal(await next(first, "/reset", 0, from(client, {})), 403);
+    for (const email of ["ada", "bob"]) await limits(first, "/reset", 5, from(client, { email }));
+    await limits(second, "/", 80, from(client));
+    await passes(second, "/health", 1, from(client));
   }),
-  Koa: onApp((app) => limits(app, "/", 100)),
-  Hono: onApp(async (app) => {
-    await limits(app, "/login", 5, post({}));
-    await limits(app, "/", 95);
+  Koa: onTwoInstances(async (first, second, client) => {
+    await limits(first, "/", 100, from(client));
+    await limits(second, "/", 0, from(client));
+  }),
+  Hono: onTwoInstances(async (first, second, client) => {
+    await limits(first, "/login", 5, from(client, {}));
+    await limits(second, "/login", 0, from(client, {}));
+    await limits(second, "/", 95, from(client));
   }),
   "Workers, Deno and Bun"(_, code) {
     const file = write(`${code}
@@ -92,9 +106,9 @@ const FRAMEWORKS = {
     const { AppModule, ConfiguredModule } = await import(pathToFileURL(join(folder, "nest.mjs")));
     const run = async (module) => served(context, (await (await NestFactory.create(module, { logger: false })).init()).getHttpServer());
     const app = await run(AppModule);
-    await limits(app, "/products", 100);
+    await limits(app, "/products", 100, from("203.0.113.50"));
     await passes(app, "/health", 100);
-    await limits(app, "/login", 5, post({}));
+    await limits(app, "/login", 5, from("203.0.113.50", {}));
     await limits(app, "/orders?id=1", 200);
     await passes(app, "/orders?id=2", 1);
     await limits(await run(ConfiguredModule), "/products", 3);
@@ -115,8 +129,9 @@ const PLANS = {
       await limits(app, "/search?id=ada", count);
     }
   },
-  "Plans with separate counters": onApp(async (app) => {
-    for (const [plan, count] of Object.entries({ free: 10, unknown: 10, trial: 20, paid: 1000 })) {
+  async "Plans with separate counters"(context, code) {
+    const app = await serve(context, code.replace("1000/", "30/"));
+    for (const [plan, count] of Object.entries({ free: 10, unknown: 10, trial: 20, paid: 30 })) {
       await limits(app, `/reports?id=${plan}&plan=${plan}`, count);
     }
     await passes(app, "/reports?id=1&plan=staff", 20);
@@ -124,7 +139,7 @@ const PLANS = {
     await limits(app, "/reports", 10);
     seen.peer = "2001:db8:1:2::2";
     await limits(app, "/reports", 0);
-  }),
+  },
 };
 
 const LOGINS = {
@@ -136,7 +151,7 @@ const LOGINS = {
     await limits(other, "/login", 5, guess("203.0.113.2"));
   },
   async "Refund only successful logins"(context, code) {
-    const app = await serve(context, code);
+    const app = await serve(context, codeOf(`${LOGIN}#Limit failed logins`) + code);
     const send = async (password) => {
       const request = { method: "POST", body: new URLSearchParams({ password }), redirect: "manual" };
       return (await fetch(`http://127.0.0.1:${app.port}/session`, request)).status;
@@ -212,8 +227,10 @@ const checks = new Map([
 
 for (const [id, check] of checks) {
   test(`${id} works without a warning`, async (context) => {
-    seen.peer = "127.0.0.1";
-    await check(context, codeOf(id));
+    seen.peer = "10.0.0.1";
+    const code = codeOf(id);
+    const needsCommon = !id.startsWith(LOGIN) && /\bcommon\b/.test(code) && !/const common|common \} from/.test(code);
+    await check(context, needsCommon ? withCommon(code) : code);
     expectWarnings();
   });
 }
@@ -230,6 +247,60 @@ for (const title of new Set([...withCode, ...Object.keys(PASTED)])) {
     expectWarnings();
   });
 }
+
+for (const title of withCode.filter((each) => !recipeOf(each).includes("byIp(") && each !== "Find the number of proxies")) {
+  test(`the recipe "${title}" keeps the proxies and the store`, async (context) => {
+    const recipe = recipeOf(title);
+    const name = randomUUID().slice(0, 8);
+    const code = (recipe.includes('name: "api"') ? recipe : SITE_LIMIT + recipe).replace('"api"', `"${name}"`);
+    const app = await paste(context, configured(code.replaceAll("/minute", "/366d"), redis.url));
+    const [, method, path] = /app\.(get|post)\("(.*?)"/.exec(recipe) ?? ["", "get", "/"];
+    const headers = [["x-forwarded-for", "203.0.113.1"], ["x-token", "ada-secret"], ["x-api-key", "key-of-ada"]];
+    seen.peer = "10.0.0.1";
+    assert.equal((await app.ask(path, { method: method.toUpperCase(), headers })).status, 200);
+    assert.match(execFileSync("redis-cli", ["-u", redis.url, "keys", `*${name}*`], { encoding: "utf8" }), /rl1/);
+    expectWarnings();
+  });
+}
+
+test("the recipes that read the address work in a worker without nodejs_compat", async (context) => {
+  const list = (title, count) => `${inline(title, "const ")};
+    limits.push(rateLimit("sliding ${count}/day", { key: clientIp, ${inline(title, "skip: ")} }));`;
+  const worker = await startWorker(context, `import { byIp, rateLimit } from "ratelimit-rs/fetch";
+    const [clientIp, common, limits] = [byIp(), {}, []];
+    ${list("Exempt some addresses", 2)}
+    ${list("Deny some addresses", 0)}
+    ${recipeOf("Hash the addresses").replace("app.use", "limits.push").replace("/minute", "/day")}
+    export default { fetch: limits.reduce((handler, limited) => limited(handler), () => new Response()) };`);
+  const expected = { "203.0.113.7": 5, "2001:db8:1:2::7": 5, "192.0.2.1": 2, "198.51.100.7": 0, "2001:db8:bad:1::7": 0 };
+  for (const [address, count] of Object.entries(expected)) {
+    for (let call = 0; call <= count; call++) {
+      const { status } = await worker.fetch("/", { headers: { "cf-connecting-ip": address } });
+      assert.equal(status, call < count ? 200 : 429, address);
+    }
+  }
+});
+
+test("the login's limits refund the 201 with which Nest answers a right password", async (context) => {
+  const code = (codeOf(`${LOGIN}#Limit failed logins`) + codeOf(`${LOGIN}#Lock out`)).replace(/^app\.post.*/gm, "");
+  const { logins, perAddress, perAccount } = await load(code.replace("rs/express", "rs/nest"), "logins, perAddress, perAccount");
+  class Accounts {
+    logIn(password) {
+      if (password !== RIGHT.password) throw new UnauthorizedException();
+    }
+  }
+  const method = Object.getOwnPropertyDescriptor(Accounts.prototype, "logIn");
+  for (const decorate of [Post("login"), UseGuards(logins, perAddress, perAccount)]) decorate(Accounts.prototype, "logIn", method);
+  Body("password")(Accounts.prototype, "logIn", 0);
+  Controller()(Accounts);
+  class App {}
+  Module({ controllers: [Accounts] })(App);
+  const app = await served(context, (await (await NestFactory.create(App, { logger: false })).init()).getHttpServer());
+  seen.peer = "10.0.0.1";
+  assert.equal(await next(app, "/login", 20, from("203.0.113.201", RIGHT)), 201);
+  await limits(app, "/login", 5, guess("203.0.113.201"));
+  expectWarnings();
+});
 
 test("Fastify accepts the schema of the 429, and keeps the denial's body", async (context) => {
   const app = await serve(context, `import Fastify from "fastify";

@@ -3,6 +3,7 @@
 import json
 import re
 import sys
+import uuid
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -15,7 +16,7 @@ from django.http import HttpResponse
 from django.urls import path
 from extract_python import BLOCK, RECIPE_PAGES, pasted
 from interfaces import django_site
-from test_recipes import ROOT
+from test_recipes import ROOT, deployed
 
 import ratelimit
 from ratelimit.testing import use_clock
@@ -28,7 +29,7 @@ Change = tuple[str, str]
 OTHER_ROUTES = """
 from ratelimit.web import exempt
 
-own = RateLimit("sliding 7/minute", name="own", override_defaults=True)
+own = limits.limit("sliding 7/minute", name="own", override_defaults=True)
 
 @app.get("/own", dependencies=[own.fastapi()])
 async def with_own_limit() -> str:
@@ -53,6 +54,9 @@ def recipes_of(page: str) -> dict[str, str]:
 
 
 RECIPES = {title: block for page in PAGES for title, block in recipes_of(page).items()}
+SITE_LIMIT = RECIPES["Multiple processes"].rpartition("\n\n")[2]
+LONG_WINDOW = ("/minute", "/366d")
+"""For tests on Redis, which has its own clock."""
 
 
 def untested(page: str, *test_files: str) -> list[str]:
@@ -97,12 +101,14 @@ class Port:
 
 
 class Recipe:
-    """One recipe in one framework. Each `start` runs it anew, like another worker."""
+    """One recipe in one framework. Each `start` runs it anew, with new counters unless `store` is set."""
 
     def __init__(self, title: str, framework: str, stack: ExitStack) -> None:
         self.title, self.framework, self._stack = title, framework, stack
         self.clock = ratelimit.ManualClock()
         self.names: dict[str, Any] = {}
+        self.store: str | None = None
+        self.prefix = uuid.uuid4().hex
         stack.enter_context(use_clock(self.clock))
 
     def __getitem__(self, name: str) -> Any:
@@ -110,11 +116,11 @@ class Recipe:
 
     def start(self, *changes: Change, more: str = "", middleware: str = "") -> Any:
         """Returns the application after these replacements, with `more` code, and in Django one more `middleware`."""
-        code = RECIPES[self.title] + more
+        program = pasted(RECIPES[self.title] + more)
         for old, new in changes:
-            assert old in code, old
-            code = code.replace(old, new)
-        program = pasted(code)
+            assert old in program, old
+            program = program.replace(old, new)
+        program = deployed(program, self.store or "memory://", self.prefix if self.store else uuid.uuid4().hex)
         module = ModuleType("pasted_main")
         self.names = vars(module)
         self.names["ratelimit"] = ratelimit
@@ -125,7 +131,7 @@ class Recipe:
         port = Port()
         self.names.update(port=port, g=flask.g, flask_app=flask.Flask("shop"))
         program = program.replace("app = FastAPI()", "app = port").replace(".fastapi()", "")
-        is_async = "await " in program
+        is_async = "await " in re.sub("#.*", "", program)
         if not is_async:
             program = program.replace("async def ", "def ")
         exec(program, self.names)
@@ -166,10 +172,10 @@ class Recipe:
                     view = after(dependency.dependency, view)
             urls.append(path(url.removeprefix("/"), view))
         settings["MIDDLEWARE"] = [
-            *middleware,
             "django.contrib.sessions.middleware.SessionMiddleware",
             "django.contrib.auth.middleware.AuthenticationMiddleware",
             "ratelimit.web.django.RateLimitMiddleware",
+            *middleware,
         ]
         return self._stack.enter_context(django_site("asgi" if is_async else "wsgi", urls, **settings))
 

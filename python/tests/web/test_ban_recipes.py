@@ -1,13 +1,14 @@
 """The denylist and the ban of docs/guides/recipes.md keep a client off the routes that the page says."""
 
 import json
+from contextlib import closing
 from typing import Any
 
 import pytest
 from conftest import Redis
-from interfaces import call, passed
+from interfaces import Request, call, environ_of, passed, warns
 from interpreter import said
-from pasted_recipes import OTHER_ROUTES, Change, Recipe, inline, paste, via_proxy
+from pasted_recipes import OTHER_ROUTES, SITE_LIMIT, Change, Recipe, inline, paste, via_proxy
 from pasted_recipes import recipe as recipe
 
 BANNED = "203.0.113.9"
@@ -34,7 +35,8 @@ def with_bans(recipe: Recipe, *changes: Change) -> Any:
         "Flask": inline("bans.init_app").replace("(app)", "(flask_app)"),
         "Django": inline("deny_banned ="),
     }
-    return recipe.start((line, own_line[recipe.framework]), *changes, more=OTHER_ROUTES, middleware="deny_banned")
+    attached = SITE_LIMIT.replace("100/", "5/") + own_line[recipe.framework]
+    return recipe.start((line, attached), *changes, more=OTHER_ROUTES, middleware="deny_banned")
 
 
 @paste("Ban a client")
@@ -43,7 +45,7 @@ def test_a_ban_covers_a_route_with_its_own_limit(recipe: Recipe) -> None:
     for url in ("/", "/own"):
         denied = call(app, url, peer=BANNED)
         assert (denied.status, dict(denied.headers)["retry-after"]) == (429, "3600")
-    assert dict(call(app, peer="192.0.2.2").headers)["ratelimit-policy"] == '"default";q=5;w=60'
+    assert dict(call(app, peer="192.0.2.2").headers)["ratelimit-policy"] == '"api";q=5;w=60'
     assert [passed(app, url) for url in ("/", "/own")] == [5, 7]
     eval(inline("banned.reset"), recipe.names)
     assert [passed(app, url, peer=BANNED) for url in ("/", "/own")] == [5, 7]
@@ -79,12 +81,30 @@ def test_what_escapes_a_ban(recipe: Recipe, counts_preflights: bool) -> None:
 
 @paste("Ban a client")
 def test_workers_share_their_bans(recipe: Recipe, own_redis: Redis) -> None:
-    imports, banned = f"import shared\nREDIS_URL = {own_redis.url!r}", inline('shared("1000000/second"')
-    changes = [("import Limiter", imports), ('Limiter("1000000/second")', banned), ("banned.block", "# banned.block")]
-    app = with_bans(recipe, *changes)
+    recipe.store = own_redis.url
+    app = with_bans(recipe, ("banned.block", "# banned.block"))
     # In another process, because limiters of one process share what they remember of the store.
-    said(f"from ratelimit {imports}\nfor key in ({BANNED!r}, '192.0.2.7'): {banned}.block(key, seconds=3600)")
+    banned = f"shared('1000000/second', name='{recipe.prefix}.bans', store={own_redis.url!r})"
+    said(f"from ratelimit import shared\nfor key in ({BANNED!r}, '192.0.2.7'): {banned}.block(key, seconds=3600)")
     assert [call(app, "/own", peer=peer).status for peer in (BANNED, "192.0.2.1")] == [429, 200]
     own_redis.kill()
     # The worker has seen only the first of these bans.
     assert [call(app, "/own", peer=peer).status for peer in (BANNED, "192.0.2.7")] == [429, 200]
+
+
+@paste("Ban a client")
+def test_a_ban_holds_behind_a_proxy_in_a_group_that_counts_per_route(
+    recipe: Recipe, caplog: pytest.LogCaptureFixture
+) -> None:
+    with warns(caplog):
+        app = with_bans(recipe, ("key=client_ip,", "key=client_ip, per_route=True, override_defaults=True,"))
+        assert [passed(app, url, **via_proxy(f"192.0.2.1, {BANNED}")) for url in ("/", "/own")] == [0, 0]
+        assert [passed(app, url, **via_proxy(f"{BANNED}, 192.0.2.1")) for url in ("/", "/own")] == [5, 7]
+
+
+@paste("Ban a client", "Django")
+def test_a_ban_does_not_delay_the_release_of_a_place(recipe: Recipe) -> None:
+    app = with_bans(recipe, ('"sliding 5/minute"', "ratelimit.Concurrency(1)"))
+    unsent = app(environ_of(Request()) | {"PATH_INFO": "/", "REQUEST_METHOD": "GET"}, lambda *_: None)
+    with closing(unsent):
+        assert [call(app, peer=peer).status for peer in ("192.0.2.1", BANNED)] == [200, 429]

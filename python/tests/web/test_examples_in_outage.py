@@ -135,12 +135,12 @@ def test_a_handler_shows_only_a_true_count(down: Outage, recipe: Recipe) -> None
 @paste("Delay requests instead of denying", "FastAPI")
 @pytest.mark.parametrize("down", ["allow", "local"], indirect=True)
 def test_delayed_requests_are_paced_by_the_fallback(down: Outage, recipe: Recipe) -> None:
-    assert passed(recipe.start(down.in_place_of('Limiter("bucket 5 + 1/second")')), "/search") == 1
+    assert passed(recipe.start(down.in_place_of('limits.shared("bucket 5 + 1/second", name="pace")')), "/search") == 1
 
 
 @paste("Make retries count", "FastAPI")
 def test_charging_a_retry_does_not_fail(down: Outage, recipe: Recipe) -> None:
-    app = recipe.start(down.in_place_of('Limiter("sliding 5/minute")'))
+    app = recipe.start(down.in_place_of('limits.shared("sliding 5/minute", name="api")'))
     assert passed(app) == down.expected(allow=8, local=1, deny=0)
 
 

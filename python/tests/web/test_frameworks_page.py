@@ -1,6 +1,7 @@
 """The examples of docs/languages/python-web.md do what the page says."""
 
 import importlib
+import re
 import sys
 import uuid
 from collections.abc import Iterator
@@ -29,9 +30,9 @@ from ratelimit.web import RateLimit
 
 
 @pytest.fixture
-def page(redis: Redis) -> Iterator[Page]:
+def page() -> Iterator[Page]:
     with use_clock(ratelimit.ManualClock()):
-        yield Page(WEB, redis.url)
+        yield Page(WEB, "memory://")
 
 
 def test_static_files(page: Page, tmp_path: Path) -> None:
@@ -90,11 +91,10 @@ def view(request): return HttpResponse()
 
 
 def test_limits_in_several_files(site: Site, redis: Redis, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    [shared_file] = [block for block in FENCE.findall(site.page.text) if block.startswith("# shop/limits.py")]
-    shared_file = shared_file.partition("# At startup")[0]
+    group, rest = (block for block in FENCE.findall(site.page.text) if block.startswith("# shop/limits.py"))
     if site.framework == "django":
-        group = next(line for line in shared_file.splitlines() if line.startswith("limits = "))
-        shared_file = shared_file.replace(group, "from ratelimit.web.django import limits")
+        group = "from ratelimit.web.django import limits\n"
+    shared_file = re.sub(" +store=.*\n", "", group) + rest.partition("# At startup")[0]
     (tmp_path / "shop").mkdir()
     (tmp_path / "shop/limits.py").write_text(shared_file)
     for name in ("a", "b"):
@@ -126,7 +126,8 @@ def test_limits_in_several_files(site: Site, redis: Redis, tmp_path: Path, monke
     assert ratelimit.shared("sliding 5/hour", name=f"{prefix}.signup", store=redis.url).remaining("192.0.2.1") == 0
 
 
-def test_one_configuration(page: Page, redis: Redis) -> None:
+def test_one_configuration(redis: Redis) -> None:
+    page = Page(WEB, redis.url)
     mails = ratelimit.shared("sliding 3/hour", name="staging.mail", store=redis.url)
     mails.reset(42)
     assert [page["may_send_mail"](42) for _ in range(4)] == [True, True, True, False]
@@ -142,7 +143,7 @@ def test_an_exception_handler_of_fastapi(page: Page) -> None:
 
 
 def test_a_concurrency_limit(site: Site) -> None:
-    site.page["downloads"] = site.page.inline("RateLimit(ratelimit.Concurrency", ratelimit=ratelimit)
+    site.page["downloads"] = site.page.inline("limits.limit(limits.concurrency")
     app, jobs = site.serve("downloads"), site.page["downloads"].limiter
     # These places stand for requests in flight.
     with jobs.hold("192.0.2.1"):

@@ -7,6 +7,7 @@ import re
 import signal
 import subprocess
 import sys
+import uuid
 from collections import ChainMap
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -20,7 +21,7 @@ from django.test import Client
 from django.urls import path
 from fastapi import Depends, FastAPI, Request, Response
 from flask import Blueprint
-from interfaces import INTERFACES, call, django_site, passed
+from interfaces import INTERFACES, call, django_site, passed, warns
 from interfaces import Request as Sent
 from rest_framework.views import APIView
 from starlette.applications import Starlette
@@ -29,15 +30,26 @@ from starlette.routing import Route
 from werkzeug import Response as WsgiResponse
 
 import ratelimit.web
+from ratelimit.testing import use_clock
 from ratelimit.web import RateLimit, _limiters
 
 ROOT = Path(__file__).parents[3]
 FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+FORWARDED = "x-forwarded-for"
 QUICK_START = "quickstart/python.md"
 WEB = "languages/python-web.md"
 LOGIN = "guides/login.md"
 PLANS = "guides/plans.md"
 MIGRATING = "guides/migrating-python.md"
+
+
+def deployed(program: str, store: str, prefix: str | None = None) -> str:
+    """Fills in the manual's configuration as a reader does, for proxies in 10.0.0.0/8."""
+    program = program.replace("client_ip = by_ip()", 'client_ip = by_ip(trusted_proxies=["10.0.0.0/8"])')
+    program = program.replace("Limits(\n    key=client_ip,", f"Limits(\n    key=client_ip, prefix={prefix!r},")
+    if prefix is not None:
+        program = program.replace('prefix="staging"', f"prefix={prefix!r}")
+    return program.replace("redis://localhost:6379", store)
 
 
 class Page(dict[str, Any]):
@@ -46,8 +58,8 @@ class Page(dict[str, Any]):
     def __init__(self, name: str, redis_url: str, blocks: int | None = None) -> None:
         super().__init__(__name__="page")
         self.text = (ROOT / "docs" / name).read_text("utf-8")
-        code = "\n".join(FENCE.findall(self.text)[:blocks]).replace("redis://localhost:6379", redis_url)
-        exec(code, self)
+        prefix = uuid.uuid4().hex if redis_url == "memory://" else None
+        exec(deployed("\n".join(FENCE.findall(self.text)[:blocks]), redis_url, prefix), self)
 
     def inline(self, start: str, around: str = "{}", **names: Any) -> Any:
         """Evaluates the code in a sentence or a table that begins so."""
@@ -76,15 +88,38 @@ def load(redis: Redis, monkeypatch: pytest.MonkeyPatch) -> Load:
     return functools.partial(Page, redis_url=redis.url)
 
 
-@pytest.mark.parametrize(("name", "app", "method", "url", "allowed"), [
-    (WEB, "app", "GET", "/openapi.json", 100),
-    (WEB, "app", "POST", "/reports", 5),
-    (WEB, "web", "GET", "/search", 5),
-    (WEB, "api", "GET", "/items/1", 10),
-    (WEB, "api", "GET", "/feed", 60),
+@pytest.fixture
+def still_clock() -> Iterator[None]:
+    with use_clock(ratelimit.ManualClock()):
+        yield
+
+
+@pytest.fixture
+def web_page(still_clock: None) -> Page:
+    return Page(WEB, "memory://")
+
+
+@pytest.mark.parametrize(("app", "method", "url", "allowed"), [
+    ("app", "GET", "/openapi.json", 100),
+    ("app", "POST", "/reports", 5),
+    ("web", "GET", "/search", 5),
+    ("web", "POST", "/login", 5),
+    ("api", "GET", "/items/1", 10),
+    ("api", "GET", "/feed", 60),
 ])  # fmt: skip
-def test_an_application_allows_its_limit(load: Load, name: str, app: str, method: str, url: str, allowed: int) -> None:
-    assert passed(load(name)[app], url, method, allowed + 2) == allowed
+def test_two_workers_behind_a_proxy_allow_each_client_its_limit(
+    redis: Redis, caplog: pytest.LogCaptureFixture, app: str, method: str, url: str, allowed: int
+) -> None:
+    code = "\n".join(FENCE.findall((ROOT / "docs" / WEB).read_text("utf-8")))
+    # Redis has its own clock, so the periods are long.
+    program = deployed(re.sub('/(minute|s)"', '/day"', code), redis.url, uuid.uuid4().hex)
+    first, second = workers = [{"__name__": "page"} for _ in range(2)]
+    with warns(caplog):
+        for worker in workers:
+            exec(program, worker)
+        for worker, client, count in [(first, b"203.0.113.1", allowed), (second, b"203.0.113.1", 0)]:
+            assert passed(worker[app], url, method, count + 1, peer="10.0.0.1", lines=[(FORWARDED, client)]) == count
+        assert call(second[app], url, method, peer="10.0.0.1", lines=[(FORWARDED, b"203.0.113.2")]).status == 200
 
 
 @pytest.fixture(params=["dead", pytest.param("hung", marks=pytest.mark.burst)])
@@ -123,18 +158,20 @@ def test_defaults_count_as_in_other_limiters(load: Load) -> None:
     page["shop"].register_blueprint(group, url_prefix="/group")
     assert [passed(page[app], url, times=101) for app in ("service", "shop") for url in ("/a", "/b")] == [100] * 4
     assert [passed(page["shop"], url) for url in ("/group/a", "/group/b")] == [5, 5]
-    assert passed(load(WEB)["api"], "/health", times=12) == 12
 
 
-def test_the_generic_middleware(load: Load) -> None:
-    page = load(WEB)
+def test_an_exempt_route(web_page: Page) -> None:
+    assert passed(web_page["api"], "/health", times=12) == 12
+
+
+def test_the_generic_middleware(web_page: Page) -> None:
     for kind, app in [("asgi", Response()), ("wsgi", WsgiResponse())]:
-        limited = page.inline(f"app = limit.{kind}", 'dict({})["app"]', limit=RateLimit("2/hour"), app=app)
+        limited = web_page.inline(f"app = limit.{kind}", 'dict({})["app"]', limit=RateLimit("2/hour"), app=app)
         assert passed(limited) == 2
 
 
-def test_a_route_of_starlette(load: Load) -> None:
-    route = load(WEB).inline("Route(", Route=Route, Middleware=Middleware, view=lambda _: Response())
+def test_a_route_of_starlette(web_page: Page) -> None:
+    route = web_page.inline("Route(", Route=Route, Middleware=Middleware, view=lambda _: Response())
     assert passed(Starlette(routes=[route])) == 5
 
 
@@ -148,15 +185,15 @@ def logged_in(limit: RateLimit, **state: Any) -> Any:
     return app
 
 
-def test_the_key_of_a_plan(load: Load) -> None:
-    limit = load(PLANS)["by_plan"]
+def test_the_key_of_a_plan(still_clock: None) -> None:
+    limit = Page(PLANS, "memory://")["by_plan"]
     app, peers = logged_in(limit, user="ada", plan="free"), ["2001:db8::1", "2001:db8::2", "192.0.2.1"]
     assert [passed(app, times=11, peer=peer) for peer in peers] == [10, 0, 0]
     assert call(logged_in(limit, user="bob", plan="free")).status == 200
 
 
-def test_plans(load: Load) -> None:
-    page = load(PLANS)
+def test_plans(still_clock: None) -> None:
+    page = Page(PLANS, "memory://")
     apps = [logged_in(page["by_plan"], user="ada", plan=plan) for plan in ("paid", "staff")]
     assert [passed(app, times=1001) for app in apps] == [1000, 1001]
 
@@ -190,11 +227,10 @@ def test_a_suspension_leaves_the_quota_alone(load: Load) -> None:
     assert (call(app).status, quota.usage("initech")[1].used) == (200, 7)
 
 
-def test_custom_responses(load: Load) -> None:
-    page = load(WEB)
-    assert (passed(page["web"], "/search"), call(page["web"], "/search").body) == (5, b"Come back in 1 s")
-    page["app"].get("/guarded")(ratelimit.limit("sliding 2/hour")(lambda: ""))
-    assert passed(page["app"], "/guarded") == 2
+def test_custom_responses(web_page: Page) -> None:
+    assert (passed(web_page["web"], "/search"), call(web_page["web"], "/search").body) == (5, b"Come back in 1 s")
+    web_page["app"].get("/guarded")(ratelimit.limit("sliding 2/hour")(lambda: ""))
+    assert passed(web_page["app"], "/guarded") == 2
 
 
 def test_a_manual_clock(load: Load) -> None:
@@ -260,6 +296,13 @@ def test_escalating_lockouts(load: Load) -> None:
         clock.advance(wait_s * 1000)
 
 
+def test_an_escalating_lockout_answers_429_in_flask_without_init_app(still_clock: None) -> None:
+    page = Page(LOGIN, "memory://")
+    page["site"].post("/guess")(lambda: str(page["is_valid"]("192.0.2.1", "ada", "wrong")))
+    assert passed(page["site"], "/guess", "POST") == 5
+    assert dict(call(page["site"], "/guess", "POST").headers)["retry-after"] == "30"
+
+
 def test_the_replacements_for_throttles(load: Load, caplog: pytest.LogCaptureFixture) -> None:
     page = load(MIGRATING)
     throttles = [page["AnonThrottle"], page["UserThrottle"]]
@@ -299,8 +342,8 @@ def hello(_: Any) -> HttpResponse:
 
 
 @pytest.mark.parametrize("server", ["wsgi", "asgi"])
-def test_the_views_of_django(load: Load, server: str) -> None:
-    page, migrating = load(WEB), load(MIGRATING)
+def test_the_views_of_django(web_page: Page, load: Load, server: str) -> None:
+    page, migrating = web_page, load(MIGRATING)
     api = type("Api", (APIView,), page.inline("throttle_classes =", "dict({})") | {"post": staticmethod(hello)})
     [decorator] = re.findall(r"(?m)^@(limits\.limit.*\.django)$", migrating.text)
     replaced = eval(decorator, {"limits": ratelimit.web.Limits(store="memory://", prefix=server)})(hello)

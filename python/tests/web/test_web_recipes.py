@@ -13,8 +13,20 @@ from conftest import Redis, eventually
 from django.http import HttpResponse
 from django.urls import path
 from fastapi.responses import JSONResponse, PlainTextResponse
-from interfaces import call, django_site, passed
-from pasted_recipes import OTHER_ROUTES, Change, Recipe, inline, paste, untested, via_proxy
+from interfaces import call, django_site, passed, warns
+from pasted_recipes import (
+    LONG_WINDOW,
+    OTHER_ROUTES,
+    RECIPES,
+    SITE_LIMIT,
+    Change,
+    Recipe,
+    inline,
+    paste,
+    recipes_of,
+    untested,
+    via_proxy,
+)
 from pasted_recipes import recipe as recipe
 from redis import Redis as Client
 from rest_framework.authentication import BaseAuthentication
@@ -23,20 +35,34 @@ from rest_framework.views import APIView
 from ratelimit.testing import limits_off
 from ratelimit.web import RateLimit
 
+PAGE = "docs/guides/recipes.md"
 ADA = [("x-token", b"ada-secret")]
 INVENTED = [("x-token", b"invented")]
 
 
 def test_each_recipe_has_a_test() -> None:
-    assert untested("docs/guides/recipes.md", "test_web_recipes.py", "test_ban_recipes.py") == []
+    assert untested(PAGE, "test_web_recipes.py", "test_ban_recipes.py") == []
 
 
 @paste("Multiple processes")
 def test_workers_share_a_limit(recipe: Recipe, redis: Redis) -> None:
-    # Redis has its own clock, so the window is long.
-    changes = [("redis://localhost:6379", redis.url), ("/minute", "/366d"), ('"api"', repr(uuid.uuid4().hex))]
-    assert passed(recipe.start(*changes), times=97) == 97
-    assert passed(recipe.start(*changes)) == 3
+    recipe.store = redis.url
+    assert passed(recipe.start(LONG_WINDOW), times=97) == 97
+    assert passed(recipe.start(LONG_WINDOW)) == 3
+
+
+@pytest.mark.parametrize("recipe", [(title, "FastAPI") for title in recipes_of(PAGE)], indirect=True, ids=str)
+def test_a_recipe_keeps_the_proxies_and_the_store(
+    recipe: Recipe, redis: Redis, client: Client, caplog: pytest.LogCaptureFixture
+) -> None:
+    recipe.store = redis.url
+    request = via_proxy("203.0.113.1")
+    request["lines"] += [*ADA, ("x-api-key", b"key-of-ada")]
+    with warns(caplog):
+        app = recipe.start(LONG_WINDOW, more="" if 'name="api"' in RECIPES[recipe.title] else SITE_LIMIT)
+        for url, methods in app.openapi()["paths"].items():
+            assert [call(app, url, method.upper(), **request).status for method in methods] == [200]
+    assert client.keys(f"*{recipe.prefix}*api*")
 
 
 USERS = "Limit each user, and guests by address"
@@ -87,10 +113,17 @@ def test_users_with_the_tokens_of_rest_framework(recipe: Recipe) -> None:
 @paste("Limit each API key")
 def test_api_keys(recipe: Recipe) -> None:
     app = recipe.start()
-    recipe["limit"].limiter.charge("a", 997)
-    assert [passed(app, lines=[("x-api-key", key)]) for key in (b"a", b"b")] == [3, 8]
-    assert call(app, lines=[("x-api-key", b"a")], peer="192.0.2.2").status == 429
-    assert call(app).status == 403
+    recipe["per_key"].limiter.charge("key-of-ada", 997)
+    assert [passed(app, "/items", lines=[("x-api-key", key)]) for key in (b"key-of-ada", b"key-of-bob")] == [3, 8]
+    assert call(app, "/items", lines=[("x-api-key", b"key-of-ada")], peer="192.0.2.2").status == 429
+
+
+@paste("Limit each API key", "FastAPI")
+def test_invented_api_keys_count_only_towards_the_address(recipe: Recipe) -> None:
+    app = recipe.start(("100/minute", "5/minute"), more=SITE_LIMIT)
+    assert call(app, "/items").status == 401
+    assert [call(app, "/items", lines=[("x-api-key", b"%d" % key)]).status for key in range(5)] == [401] * 4 + [429]
+    assert recipe["per_key"].limiter.remaining("0") == 1000
 
 
 @paste("Count by address and user together")
@@ -120,10 +153,10 @@ def test_hashed_addresses(recipe: Recipe) -> None:
 @paste("Hash the addresses", "FastAPI")
 def test_the_store_holds_only_digests(recipe: Recipe, redis: Redis, client: Client) -> None:
     def stored_keys(key: str) -> str:
-        name = uuid.uuid4().hex
-        change = ('/minute", key=hashed_ip', f'/366d", key={key}, name={name!r}, store={redis.url!r}')
-        assert [passed(recipe.start(change), peer="203.0.113.1") for _ in range(2)] == [5, 0]
-        return repr(client.keys(f"*{name}*"))
+        recipe.store, recipe.prefix = redis.url, uuid.uuid4().hex
+        changes = [LONG_WINDOW, ("key=hashed_ip", f"key={key}")]
+        assert [passed(recipe.start(*changes), peer="203.0.113.1") for _ in range(2)] == [5, 0]
+        return repr(client.keys(f"*{recipe.prefix}*"))
 
     assert "203.0.113.1" in stored_keys("client_ip")
     hashed = stored_keys("hashed_ip")
@@ -236,8 +269,7 @@ def test_the_schema_describes_the_denial(recipe: Recipe) -> None:
 
 @paste(OPENAPI, "FastAPI")
 def test_only_the_limit_of_a_route_documents_itself(recipe: Recipe) -> None:
-    more = f"from ratelimit.web import RateLimit{OTHER_ROUTES}"
-    app = recipe.start(("app.router.responses[429]", "unused"), more=more)
+    app = recipe.start(("app.router.responses[429]", "unused"), more=OTHER_ROUTES)
     assert ["429" in responses_of(app, url) for url in ("/", "/own")] == [False, True]
 
 
@@ -249,9 +281,8 @@ def lines_in(caplog: pytest.LogCaptureFixture) -> list[str]:
 @pytest.mark.parametrize("is_in_group", [False, True])
 def test_logging_denials(recipe: Recipe, caplog: pytest.LogCaptureFixture, is_in_group: bool) -> None:
     in_group = [
-        ("RateLimit, by_ip", "Limits, by_ip"),
-        (", on_denied=log_denial", ', name="site"'),
-        ("RateLimit(", f"{inline('Limits(on_denied')}.limit("),
+        (", on_denied=log_denial", ""),
+        ("limits.limit(", f"{inline('Limits(on_denied')}.limit("),
     ]
     app = recipe.start(*in_group) if is_in_group else recipe.start()
     assert passed(app, times=5, peer="203.0.113.9") == 5
@@ -285,7 +316,8 @@ def test_the_remaining_requests_are_those_of_the_strictest_limit(recipe: Recipe)
 
 @paste("Read the remaining requests in a handler")
 def test_no_remaining_requests_are_shown_while_the_store_is_down(recipe: Recipe) -> None:
-    answer = call(recipe.start(('"sliding 5/minute"', '"5/day", name="open", store=lambda *_: 1 // 0')), "/quota")
+    down = '"5/day", store=lambda *_: 1 // 0, on_store_error="allow"'
+    answer = call(recipe.start(('"sliding 5/minute"', down)), "/quota")
     assert (answer.status, json.loads(answer.body)) == (200, {"remaining": None})
 
 
