@@ -34,6 +34,8 @@ def test_a_handler_can_look_at_the_key(recipe: Recipe) -> None:
     route = f'@app.get("/key")\nasync def key(request: Request) -> str:\n    return {inline("client_ip(")}\n'
     app = recipe.start(more=f"from fastapi import Request\n{route}")
     assert call(app, "/key", **via_proxy("192.0.2.99, 203.0.113.9")).body == b'"203.0.113.9"'
+    assert call(app, "/key", **via_proxy("2001:db8:1:2::7")).body == b'"2001:db8:1:2::/64"'
+    assert call(app, "/key", peer=None).body == b'"unknown"'
 
 
 def connecting(address: str, peer: str) -> Any:
@@ -62,6 +64,8 @@ def test_finding_the_number_of_proxies(recipe: Recipe) -> None:
     app, chain = recipe.start(), "192.0.2.99, 203.0.113.9, 198.51.100.4"
     report = call(app, "/proxies", **via_proxy(chain)).body.decode()
     assert f"```json\n{report}\n```" in PAGES[PROXIES]
+    lines = [("x-forwarded-for", entry.encode()) for entry in chain.split(", ")]  # HAProxy adds a line of its own.
+    assert call(app, "/proxies", peer="10.0.0.1", lines=lines).body.decode() == report
     assert passed(app) == 5
     table = dict(re.findall(r"^\| `(.*?)` \| `(.*?)` \|", PAGES[PROXIES], re.MULTILINE))
     assert len(table) == 5
