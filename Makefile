@@ -91,6 +91,7 @@ licenses: build-licenses ## Regenerate LICENSE-THIRD-PARTY after a change to Car
 
 check-rust-projects: ## Build the manual's Rust examples in new projects, with only the crates that they name
 check-mongodb: ## Test the example for MongoDB, on a server from conda-forge
+check-other-proxies: ## Test the manual's limits behind HAProxy and Caddy
 check-postgres-slow: ## Test the PostgreSQL store behind Pgpool, in a failover, and with a million rows
 check-licenses: ## Fail if LICENSE-THIRD-PARTY is stale, or a license is not in the allowlist
 
@@ -155,6 +156,7 @@ test-loom: ## Every interleaving of two threads in the key table, with loom
 test-deploys: ## The stores while their clocks jump or the process is frozen, and the runbook
 test-leases: ## Python, Node.js and C workers share a concurrency limit, while some are killed
 test-databases: ## The examples of your own database, on SQLite, MariaDB and Memcached
+test-proxies: ## The manual's limits behind nginx, and with the headers of hosting platforms
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
 
 ##@ The burst tests, which need an idle machine. `make test-all` runs them last

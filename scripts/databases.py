@@ -1,6 +1,7 @@
 """Starts throwaway database servers on free loopback ports. Each function yields the port."""
 
 import getpass
+import shlex
 import subprocess
 import tempfile
 import time
@@ -32,13 +33,16 @@ def mongodb() -> AbstractContextManager[int]:
 
 
 @contextmanager
-def running(command: str, ready_message: str) -> Iterator[int]:
+def running(command: str, ready_message: str, config: str = "") -> Iterator[int]:
+    """Runs any server. `config` becomes the file `{directory}/config`, and can contain `{port}` like the command."""
     # Another process can take a free port before the server binds it.
     for attempts_left in reversed(range(10)):
         # The path of a Unix socket must be short.
         with tempfile.TemporaryDirectory(prefix="database-", dir="/tmp") as directory:
             port, log = free_port(), Path(directory, "log")
-            words = [word.format(directory=directory, port=port) for word in command.split()]
+            words = [word.format(directory=directory, port=port) for word in shlex.split(command)]
+            if config:
+                Path(directory, "config").write_text(config.replace("{port}", str(port)))
             with log.open("w") as output:
                 process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
             try:

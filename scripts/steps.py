@@ -201,6 +201,12 @@ REST = {
         "build-wheel build-venv-all build-npm build-databases",
         "mariadbd memcached node-sqlite",
     ),
+    "test-proxies": Step(
+        NO_EXTRA_CAS + pytest("../tests/proxies -m 'not other_proxies'"),
+        "build-wheel build-venv-all build-npm",
+        "nginx redis-server",
+        linux_only=True,
+    ),
     "test-wasi": Step(
         f"export COMMAND_BUILD=wasm; {node_test('packaging/command.test.mjs')}", "build-npm-archives build-wasi"
     ),
@@ -357,7 +363,9 @@ CHECK = {
         f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
         "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys tests/leases tests/peers/python
-        "$BIN/ruff" check --quiet tests/databases tests/recovery
+        "$BIN/ruff" check --quiet tests/databases tests/recovery tests/proxies
+        MYPYPATH=scripts:python/tests/startup "$BIN/mypy" --strict --follow-imports silent \
+            --cache-dir "$CARGO_TARGET_DIR/python/mypy-proxies" tests/proxies/*.py
         MYPYPATH=python:scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" \
             tests/platforms/*.py
         MYPYPATH=python:scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" \
@@ -407,6 +415,12 @@ PACKAGES = {
     "check-last-release": beside_release(LAST_RELEASE, "last_release.py", "build-last-release"),
     "check-earlier-release": beside_release(RELEASE_WITHOUT_LEASE_IDS, "earlier_release.py", "build-earlier-release"),
     "check-mongodb": Step(pytest("../tests/databases -m mongodb"), "build-wheel build-venv-all", "mongod"),
+    "check-other-proxies": Step(
+        NO_EXTRA_CAS + pytest("../tests/proxies -m other_proxies"),
+        "build-wheel build-venv-all build-npm",
+        "haproxy caddy redis-server",
+        linux_only=True,
+    ),
     "check-postgres-slow": Step(
         ignored("slow, needs postgres", "needs pgpool"), "build-rust-tests", "postgresql pgpool"
     ),

@@ -61,6 +61,7 @@ CONDA_CREATE = "micromamba create --quiet --yes --override-channels --channel co
 
 TOOLS = {
     "actionlint": Tool(brew="actionlint", conda="actionlint=1.7.12", advice="actionlint, or micromamba to install it"),
+    "caddy": Tool("caddy", "caddy"),
     "cargo": Tool(advice="Rust from https://rustup.rs"),
     "cc": Tool("build-essential", probe="command -v cc && command -v c++", advice="a compiler for C and C++"),
     "chromium": Tool("chromium", probe="ls /usr/bin | grep -E '^(chromium|google-chrome)'"),
@@ -76,6 +77,7 @@ TOOLS = {
         "golang-github-labstack-echo-dev golang-github-gin-gonic-gin-dev golang-github-go-chi-chi-dev",
         probe="cd /usr/share/gocode/src/github.com && ls -d labstack/echo gin-gonic/gin go-chi/chi",
     ),
+    "haproxy": Tool("haproxy", "haproxy"),
     # jdk21 is on the PATH too, but Maven uses the system's JDK.
     "javac": Tool("default-jdk-headless", "openjdk", f'command -v javac | grep -vF "{JDK_21}"'),
     # Not a later version: from 24 on, `synchronized` does not pin a virtual thread.
@@ -92,6 +94,7 @@ TOOLS = {
     "mongod": Tool(conda="mongodb=8", advice="MongoDB, or micromamba to install it"),
     "musl-gcc": Tool("musl-tools"),
     "newest-python": Tool(probe=f'ls "{NEWEST_PYTHON}"', conda="python", advice="micromamba, to install Python"),
+    "nginx": Tool("nginx", "nginx"),
     "node": Tool("", "node", f"{NEW_NODE} && command -v npm", advice="Node.js 20.19 or later from https://nodejs.org"),
     "node-sqlite": Tool(probe=NODE_WITH_SQLITE, conda="nodejs=24", advice="Node.js 22.13, or micromamba to install it"),
     "nutcracker": Tool("nutcracker", "nutcracker"),
