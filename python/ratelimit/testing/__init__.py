@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any
 from .. import _process  # noqa: F401  Warns of that.
 from .._local_state import clear_local_state
 from .._ratelimit import ManualClock, _clear_memory, _disable_all, _set_clock
+from ._block import Block
 
 if TYPE_CHECKING:
     from ..web import RateLimit
@@ -36,9 +37,11 @@ _clocks: dict[object, ManualClock | Callable[[], int]] = {}
 """The clock of each active `use_clock` block. The last one applies."""
 
 
-@contextmanager
-def limits_off(*, everything: bool = False) -> Iterator[None]:
-    """Disables all `ratelimit.web` limits in all threads. Use it in `with`, or to decorate a sync function.
+def limits_off(*, everything: bool = False) -> Block:
+    """Disables all `ratelimit.web` limits in all threads.
+
+    Use it in `with`, or to decorate a function, an async function or a test class. In a `unittest.TestCase`, it covers
+    each test with its `setUp` and `tearDown`. In another class, it covers each method whose name starts with `test`.
 
     To disable only one `Limits` group, use `mock.patch.object(limits, "enabled", False)`.
 
@@ -47,6 +50,11 @@ def limits_off(*, everything: bool = False) -> Iterator[None]:
             arguments, and allow every call without counting it. Only `clear` still reaches their store. A call that is
             already waiting for permits keeps waiting.
     """
+    return Block(lambda: _limits_off(everything))
+
+
+@contextmanager
+def _limits_off(everything: bool) -> Iterator[None]:
     from ..web.limit import disabled_blocks
 
     disabled_blocks.append(None)
@@ -58,11 +66,11 @@ def limits_off(*, everything: bool = False) -> Iterator[None]:
         disabled_blocks.pop()
 
 
-@contextmanager
-def use_clock(clock: ManualClock | Callable[[], int] | None = None) -> Iterator[None]:
+def use_clock(clock: ManualClock | Callable[[], int] | None = None) -> Block:
     """Sets the clock of all limiters in memory or on `memory://` that have no `clock`, including existing ones.
 
-    It applies to all threads. Entering and leaving the block resets the counters of those limiters.
+    It applies to all threads. Entering and leaving the block resets the counters of those limiters. Like `limits_off`,
+    it also decorates a function, an async function or a test class, where each test gets its own block.
 
     A limiter's time never goes backwards, so use one block for each test. If one block spans several tests, call
     `clear_limits(everything=True)` after each has restored the real time.
@@ -77,7 +85,12 @@ def use_clock(clock: ManualClock | Callable[[], int] | None = None) -> Iterator[
     Raises:
         TypeError: The clock or its result has the wrong type.
     """
-    block, clock = object(), _wall_clock_ms if clock is None else clock
+    return Block(lambda: _use_clock(_wall_clock_ms if clock is None else clock))
+
+
+@contextmanager
+def _use_clock(clock: ManualClock | Callable[[], int]) -> Iterator[None]:
+    block = object()
     _set_clock(clock)
     _free_places(with_own_clock=False)
     _clocks[block] = clock
