@@ -83,15 +83,26 @@ def find_route(scope: Scope, wrapped: Any) -> Route | None:
 
 def route_among(routes: Iterable[Any], scope: Scope, prefix: str, mounts: list[Any]) -> Route:
     """Finds the route below a prefix. `mounts` has the applications and middleware of the mounts on the way."""
-    for route in single_routes(routes):
-        match, child_scope = route.matches(scope)
-        if match != Match.FULL:
-            continue
+    if matched := match_among(routes, scope):
+        route, child_scope = matched
         path, apps = prefix + path_of(route), list(layers(getattr(route, "app", None)))
         if inner := routes_in(apps):
             return route_among(inner, {**scope, **child_scope}, path, mounts + apps)
         return describe(route, path, scope.get("method", "GET"), mounts + apps)
     return marked_route(NO_ROUTE.name, scope.get("method", "GET"), mounts, False, "") if mounts else NO_ROUTE
+
+
+def match_among(routes: Iterable[Any], scope: Scope) -> tuple[Any, Scope] | None:
+    """Returns the matching route and its child scope. Recent versions of FastAPI fall back to a GET route for HEAD."""
+    is_head = scope.get("method") == "HEAD"
+    fallback = None
+    for route in single_routes(routes):
+        match, child_scope = route.matches(scope)
+        if match == Match.FULL:
+            return route, child_scope
+        if is_head and fallback is None and match == Match.PARTIAL and "GET" in (getattr(route, "methods", None) or ()):
+            fallback = route, child_scope
+    return fallback
 
 
 def describe(route: Any, path: str, method: str, apps: list[Any]) -> Route:
