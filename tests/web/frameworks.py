@@ -32,13 +32,14 @@ class Framework(NamedTuple):
     - `outlives_client`: a disconnect does not end the request, so `refund_if` sees the response that nobody gets.
     - `parses_first`: the framework rejects a body without a type before a limit sees the request.
 
-    Other traits only tell the generator what to send:
+    Other traits only tell the tests what to send and expect:
 
     - `has_next`: the handler of a denial can let the request through.
     - `no_methods`: the middleware lacks the option `methods`.
     - `can_cancel`: an outer middleware can cancel the limits together with the handler. Django does so on a disconnect.
     - `misses_disconnects`: the server does not tell a running handler that its client has left.
     - `has_decorators`: a limit can decorate a function that the handler calls.
+    - `masks_errors`: the server has a hook that replaces an error status, for `x-end: masked`.
     - `slow_timeouts`: the server looks for timeouts once a second, so few requests have one.
     """
 
@@ -78,7 +79,7 @@ FRAMEWORKS = {
     # Python
     "starlette": python("starlette", "outlives_client", "can_cancel"),
     "fastapi": python("fastapi", "outlives_client", "can_cancel"),
-    "flask": python("flask", *ON_WSGI),
+    "flask": python("flask", *ON_WSGI, "masks_errors"),
     "django-wsgi": python("django-wsgi", *ON_WSGI),
     "django-asgi": python("django-asgi", *FLASK_OR_DJANGO),
     "drf": python("drf", *ON_WSGI, "writes_refusals", "longest_wait"),

@@ -86,6 +86,11 @@ RESPONSES = [
         ],
     ),
     Row("head", [hourly(1)], [Step(200, method="HEAD", fields=LAST), Step(429)]),
+    Row(
+        "constant-response",
+        [hourly(3)],
+        [Step(200, ["x-end: constant"], fields=shown(("default", 3, left))) for left in (2, 1, 0)],
+    ),
     Row("burst", [hourly(20)], [Burst(sent=48, passed=20)]),
     Row("fields-legacy", [hourly(1, fields="legacy")], [Step(200, fields=LEGACY), Step(429, fields=LEGACY | WAIT)]),
     Row("fields-off", [hourly(1, fields="off")], [Step(200, fields={}), Step(429, fields=WAIT)]),
@@ -253,6 +258,15 @@ FINAL_STATUSES = [
             Step(401, LATE_FAILURE, fields=shown(("site", 5, 4), ("login", 4, 2))),
             Step(401, LATE_FAILURE, fields=shown(("site", 5, 4), ("login", 4, 0))),
             Step(429, LATE_FAILURE, fields=shown(("site", 5, 5), ("login", 4, 0)) | WAIT),
+        ],
+    ),
+    Row(
+        "final-status-masked",
+        [hourly(2, refund_if="success")],
+        [
+            *[Step(201, ["x-end: masked", "x-status: 201"], but={"masks_errors": 200})] * 3,
+            *[Step(401, ["x-end: masked", "x-status: 401"], but={"masks_errors": 200})] * 2,
+            Step(429),
         ],
     ),
     Row(

@@ -105,6 +105,9 @@ class Attachable(NotCallable):
         started its work. That also happens if a decorator above this one lacks `functools.wraps`, because the function
         can then not be recognized as the view.
 
+        A `View` class is changed in place, once for each limit. If an application factory creates the limit, wrap the
+        view instead, or the class collects the limits of all applications: `limit.flask(Login.as_view("login"))`.
+
         Args:
             view: A function or a `View` class. For an application or a blueprint, this is the same as `init_app`.
 
@@ -144,6 +147,9 @@ class Attachable(NotCallable):
         """Limits one Django view: `@limit.django`, or `limit.django(view)` in `urlpatterns`.
 
         In REST framework and Django Ninja, put it below `@api_view` or the operation's decorator.
+
+        A `View` class is changed in place, for all its routes, and each call adds a check. In `urlpatterns`, or in code
+        that runs more than once, wrap the view instead: `limit.django(LoginView.as_view())`.
 
         A denied view responds with 429. Do not decorate other functions, such as a password check, because the caller
         could take that response for a result. If you must, annotate the return type, as with `bool` or `User | None`:

@@ -1,5 +1,6 @@
 """What a request has been charged by each limit, and the rules for changing that."""
 
+from collections.abc import Iterable
 from threading import Lock
 from typing import TYPE_CHECKING, Literal, TypeAlias
 
@@ -39,6 +40,10 @@ class Charge:
     state: State = "held"
     is_served = False
     """Whether the decorated function that it paid for has run, which rules out a rollback."""
+    origin: object = None
+    """The `origin` of its request."""
+    error_status: int | None = None
+    """The error status that came back through the limit. Code outside the limit may still change it."""
     lease: Lease | None = None
     """The place in a concurrency limit, which is never refunded or settled."""
 
@@ -57,6 +62,9 @@ class Charge:
 
 class Charges:
     """The charges of one request."""
+
+    first_own = 0
+    """The charges before this index belong to an earlier response to the same request."""
 
     def __init__(self) -> None:
         self.charges: list[Charge] = []
@@ -83,10 +91,24 @@ class Charges:
         for charge in self.charges[first:]:
             charge.is_served = True
 
-    async def roll_back(self, can_wait: bool) -> None:
-        """Rolls back the held charges, even if the task is cancelled while one rollback is in flight."""
+    def mark_served_if_repeated(self, limit: object) -> None:
+        """Records that a nested middleware has returned. If the request has passed it before, an item has run."""
+        if self.reached.count(limit) > 1:
+            self.mark_served(0)
+
+    def has_allowed(self, rule: "Rule", origin: object) -> bool:
+        """Returns whether a limit has already allowed the request, as for an earlier item of a batch."""
+        own = [charge for charge in self.charges if charge.rule.identity is rule.identity and charge.origin is origin]
+        return any(charge.decision is None or charge.decision for charge in own)
+
+    def refundable(self, first: int, origin: object) -> list[Charge]:
+        """Returns the charges from `first` on that need `note_status`."""
+        return [charge for charge in self.charges[first:] if charge.rule.refund_if and charge.origin is origin]
+
+    async def roll_back(self, origin: object, can_wait: bool) -> None:
+        """Rolls back one origin's held charges, even if the task is cancelled while one rollback is in flight."""
         for charge in reversed(self.charges):
-            can_roll_back = not charge.is_served and not only_counts(charge.limiter)
+            can_roll_back = charge.origin is origin and not charge.is_served and not only_counts(charge.limiter)
             if charge.decision and can_roll_back and self._change(charge, ("held",), "closed"):
                 try:
                     shown = await charge.roll_back(charge.decision, can_wait)
@@ -94,13 +116,16 @@ class Charges:
                         if decision is charge.decision:
                             self.attached[index] = terms, shown
                 finally:
-                    await self.roll_back(can_wait)
+                    await self.roll_back(origin, can_wait)
 
     async def refund_by_status(self, status: int, can_wait: bool) -> None:
         """Applies each limit's `refund_if` to the handler's response. The refunds are then due."""
-        for charge in self.charges:
+        for charge in self.charges[self.first_own :]:
             refund_if = charge.rule.refund_if
             if refund_if is None or not charge.decision or charge.state != "held" or charge.lease:
+                continue
+            error = charge.error_status
+            if error is not None and error != status and not await should_refund(refund_if, error, can_wait):
                 continue
             if await should_refund(refund_if, status, can_wait) and self._change(charge, ("held",), "refunded"):
                 self._postpone(charge, None)
@@ -175,6 +200,13 @@ class Charges:
         """Returns the lock against a handler's other threads. Most requests need none, so it is created late."""
         lock: Lock = vars(self).setdefault("_created_lock", Lock())
         return lock
+
+
+def note_status(charges: Iterable[Charge], status: int) -> None:
+    """Remembers an error, so that a wrong password still counts if other code turns its 401 into a redirect."""
+    for charge in charges:
+        if status >= 400 and charge.error_status is None:
+            charge.error_status = status
 
 
 async def should_refund(refund_if: Callback, status: int, can_wait: bool) -> bool:

@@ -51,12 +51,14 @@ class ForwardingHeader(Header):
 class Request(ABC):
     """The parts of a request that a limit needs."""
 
-    __slots__ = ("_route", "can_wait", "method")
+    __slots__ = ("_route", "can_wait", "method", "origin")
 
     method: str
     """The HTTP method in upper case."""
     can_wait: bool
     """Whether the limits run in an event loop. Otherwise they block their thread."""
+    origin: object
+    """Identifies an inner request, which a handler has built from its own, as for a batch. None for any other."""
     _route: Route | None
 
     @abstractmethod
@@ -138,6 +140,7 @@ class EnvironRequest(Request):
         self._environ = environ
         self._given = given
         self._route = None
+        self.origin = None
         self.method = environ.get("REQUEST_METHOD", "")
         self.can_wait = can_wait
 
@@ -187,6 +190,7 @@ class ScopeRequest(Request):
         self._scope = scope
         self._given = given
         self._route = None
+        self.origin = None
         self.method = scope.get("method", "GET")
         self.can_wait = True
 

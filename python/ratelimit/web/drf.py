@@ -12,13 +12,16 @@ from rest_framework.settings import api_settings
 from rest_framework.throttling import BaseThrottle
 
 from .._concurrency.lease import Lease
+from ._charges import Charge, note_status
 from ._function import is_loop_running, run
 from ._limiters import only_counts
 from ._report import report_once
 from ._request import carrier
 from ._targets import wrong_target
-from .django import DjangoRequest, response_of
+from .django import DjangoRequest
+from .django._inner_requests import join_exchange
 from .django._leases import release_after_view
+from .django._responses import response_of
 from .django._routes import class_and_action
 from .exchange import NAME, Denial, Exchange, Withdrawn
 from .limit import RateLimit
@@ -113,21 +116,22 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         """
         # A unit test may pass Django's request.
         plain = getattr(request, "_request", request)
-        held = carrier(plain)
-        exchange = held.get(NAME)
-        if exchange is None:
-            exchange = held[NAME] = Exchange()
+        if NAME not in carrier(plain):
             report_once(MISSING_MIDDLEWARE)
         is_default = are_default_throttles(getattr(view, "throttle_classes", None))
         throttled = ThrottledRequest(plain.META, request)
         throttled.view = view
+        exchange = join_exchange(throttled, plain)
         # The framework calls every throttle, even after one has denied the request, and reports the longest wait.
         if exchange.denial is not None:
             # If waiting never helps with the first denial, a later wait would promise too much.
             self._wait = wait_of(exchange.denial) and self._preview(throttled, is_default)
             return False
+        first_charge = len(exchange.charges)
         denial = run(self._limit.decide(throttled, exchange, is_default))
         if denial is None:
+            if exchange.may_refund and hasattr(view, "finalize_response"):
+                note_status_of(view, exchange.refundable(first_charge, throttled.origin))
             return True
         self._wait = wait_of(denial)
         if hasattr(view, "throttled"):
@@ -137,7 +141,8 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
             # override its handler.
             response = response_of(denial)
             view.handle_exception = lambda _: response
-        if not throttled.is_on_way_in():
+        ends_request = exchange.has_sender and throttled.origin is None and throttled.is_on_way_in()
+        if not ends_request and hasattr(view, "handle_exception"):
             withdraw_with_response(view, exchange, denial)
         if denial.custom is None and denial.status == 403:
             raise PermissionDenied
@@ -159,7 +164,7 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
             run(self._limit.decide(request, preview, is_default))
             check = preview.previewed
             if check and not only_counts(check.limiter) and not (decision := check.limiter.peek(check.key, check.cost)):
-                return wait_of(run(preview.deny(request, (check.terms, decision), check.key)))
+                return wait_of(run(preview.deny(check.rule, request, (check.terms, decision), check.key)))
         return None
 
 
@@ -194,8 +199,20 @@ def send_longest_wait(view: Any, denial: Denial) -> None:
     view.throttled = throttled
 
 
+def note_status_of(view: Any, charges: list[Charge]) -> None:
+    """Lets the charges see the view's own status, which a middleware or a batch may replace."""
+    finalize = view.finalize_response
+
+    def finalize_response(*args: Any, **options: Any) -> Any:
+        response = finalize(*args, **options)
+        note_status(charges, response.status_code)
+        return response
+
+    view.finalize_response = finalize_response
+
+
 def withdraw_with_response(view: Any, exchange: Exchange, denial: Denial) -> None:
-    """Takes back the denial of a view that the handler has called, once that view has turned it into a response."""
+    """Takes back the denial of a view once it is a response, because its caller may go on to other views."""
     handle = view.handle_exception
 
     def handle_exception(raised: Exception) -> Any:

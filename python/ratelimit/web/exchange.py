@@ -2,7 +2,8 @@
 
 import json
 import math
-from collections.abc import Iterable
+import weakref
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, AnyStr, NamedTuple, TypeVar
 
 from .._guard import RateLimited
@@ -133,6 +134,10 @@ class Exchange(Charges):
     """Whether a middleware or hook will add the headers to the response."""
     is_in_django = False
     """Whether Django's middleware or a decorated function is running, and will see the response."""
+    first_request: "weakref.ref[object] | None" = None
+    """The framework's request that a limit has seen first."""
+    has_returned = False
+    """Whether the middleware, application or decorated view that adds the headers has returned."""
     is_finalized = False
     awaits_final_status = False
     """Whether `refund_if` is left to `refund_by_final_status`, because the status can change after the headers."""
@@ -140,10 +145,42 @@ class Exchange(Charges):
     """Whether a limit only sets `previewed`, and takes no permits."""
     previewed: Check | None = None
 
-    async def deny(self, request: Request, entry: Entry, key: Key | None = None) -> Denial:
+    def origin_of(self, request: object, stands_for: Callable[[Any, Any], bool] | None = None) -> object:
+        """Returns the `origin` of a framework's request: None for the first, and for one that `stands_for` the first.
+
+        An inner request finds the exchange of the outer one in its copy of the scope or environ.
+        """
+        # The request refers to the exchange, so a strong reference would leave both to the garbage collector.
+        try:
+            reference = weakref.ref(request)
+        except TypeError:
+            # A unit test has passed a stand-in, such as a `SimpleNamespace`.
+            return None
+        if self.first_request is None:
+            self.first_request = reference
+        first = self.first_request()
+        if first is request or (first is not None and stands_for and stands_for(request, first)):
+            return None
+        return reference
+
+    def is_over(self) -> bool:
+        """Returns whether the outermost limit is done with its response. A later limit then needs a `successor`."""
+        # A WSGI application may start its response after it has returned.
+        return self.has_returned and not self.will_flush
+
+    def successor(self) -> "Exchange":
+        """Returns the exchange for another response to this request. Its handler can settle the earlier charges."""
+        self.mark_served(0)
+        successor = Exchange()
+        successor.charges += self.charges
+        successor.reached += self.reached
+        successor.first_own = len(self.charges)
+        return successor
+
+    async def deny(self, rule: "Rule", request: Request, entry: Entry, key: Key | None = None) -> Denial:
         """Denies a request by a limit. Only a denial on the way in rolls back the outer limits."""
-        if not self.is_finalized and request.is_on_way_in():
-            await self.roll_back(request.can_wait)
+        if not self.is_finalized and request.is_on_way_in() and not self.has_allowed(rule, request.origin):
+            await self.roll_back(request.origin, request.can_wait)
         return self._deny(request, entry, key)
 
     def deny_raised(self, raised: Exception, request: Request) -> Denial:

@@ -105,6 +105,7 @@ def dependency_of(limit: RateLimit) -> Callable[[], Any]:
             report_once(MISSING_MIDDLEWARE)
         given = connection if scope["type"] == "http" else with_method(connection)
         request = AsgiRequest(scope, given)
+        request.origin = exchange.origin_of(connection)
         as_default = limit._rule.per_route and is_default(request.route(), scope.get("endpoint"), scope.get("router"))
         denial = await limit.decide(request, exchange, as_default)
         if exchange.replaced and not exchange.has_sender:

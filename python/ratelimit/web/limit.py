@@ -78,6 +78,10 @@ class RateLimit(Attachable):
             The refund starts before the response is sent, under WSGI in the request's thread. If the function raises,
             nothing is refunded and a warning is logged. In Flask it sees the status that the `after_request` hooks
             leave; before Flask 2.3, that needs the package `blinker`.
+
+            If a hook or a middleware outside the limit changes an error status (400 or above), both statuses must
+            qualify. A FastAPI dependency sees only the status that reaches `RateLimitMiddleware`, and no limit sees
+            the status of an exception. If a wrong password can look like a success there, call `refund` instead.
         roll_back (bool): Whether this limit's permit is returned when a later limit denies the request. Defaults to
             True.
 

@@ -7,6 +7,7 @@ from typing import Any, TypeAlias
 from .._concurrency.lease import Lease
 from .._guard import RateLimited
 from ..exception import RateLimitException
+from ._charges import Charge, note_status
 from ._function import run
 from ._held_body import BodyLength, holding, release
 from ._request import EnvironRequest
@@ -37,13 +38,27 @@ class WsgiMiddleware:
 
     def __call__(self, environ: Environ, start_response: StartResponse) -> Iterable[bytes]:
         exchange = environ.get(NAME)
-        if exchange is None:
-            exchange = environ[NAME] = Exchange()
-            start_response = add_headers(exchange, start_response)
-        outer = exchange.leases
+        if exchange is not None and not exchange.is_over():
+            try:
+                return self._serve(exchange, environ, start_response)
+            finally:
+                exchange.mark_served_if_repeated(self.limit)
+        exchange = environ[NAME] = exchange.successor() if exchange else Exchange()
+        try:
+            return self._serve(exchange, environ, add_headers(exchange, start_response))
+        except BaseException:
+            exchange.stop_flushing()
+            raise
+        finally:
+            exchange.has_returned = True
+
+    def _serve(self, exchange: Exchange, environ: Environ, start_response: StartResponse) -> Iterable[bytes]:
+        outer, first_charge = exchange.leases, len(exchange.charges)
         denial = run(self.limit.decide(EnvironRequest(environ, environ), exchange))
         if denial is not None:
             return respond(denial, environ, start_response)
+        if exchange.may_refund:
+            start_response = noting_status(exchange.refundable(first_charge, None), start_response)
         try:
             if exchange.leases is outer:
                 return self.app(environ, start_response)
@@ -71,6 +86,14 @@ def call_holding(
     except BaseException:
         release(leases)
         raise
+
+
+def noting_status(charges: list[Charge], start_response: StartResponse) -> StartResponse:
+    def note_and_start(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
+        note_status(charges, int(status[:3]))
+        return start_response(status, headers, *exc_info)
+
+    return note_and_start
 
 
 def require_no_routes(rule: Rule, where: str) -> None:

@@ -59,8 +59,8 @@ def test_a_failure_from_a_hook_counts_and_a_success_is_refunded(hook: Hook, fail
 
 
 @needs_signals
-def test_a_success_from_a_hook_is_refunded() -> None:
-    assert statuses(app_with(set_status, logins(), status=401), "right") == [200] * 5
+def test_an_error_counts_although_a_hook_turns_it_into_a_success() -> None:
+    assert statuses(app_with(set_status, logins(), status=401), "right") == [200] * 3 + [429] * 2
 
 
 @needs_signals

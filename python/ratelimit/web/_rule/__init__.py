@@ -44,6 +44,8 @@ class Rule:
 
     def __init__(self, limit: AnyLimit | Callback, limiters: Limiters, options: Options) -> None:
         self.limit = limit
+        self.identity = object()
+        """The same object in the rules that this one's plan function selects."""
         self.has_plans = isinstance(limit, Callback)
         self.limiters = limiters
         self.options = options
@@ -131,6 +133,7 @@ class Rule:
         charge = Charge()
         charge.rule, charge.owners = self, owners
         charge.limiter, charge.key = limiter, key
+        charge.origin = request.origin
         if cost == 0 and type(cost) is int:
             self._reserve_names(exchange, terms)
             exchange.charges.append(charge)
@@ -193,7 +196,7 @@ class Rule:
 
     async def deny(self, request: Request, exchange: Exchange, entry: Entry, key: Any) -> Denial:
         """Denies a request, with the response of `on_denied` if there is one."""
-        denial = await exchange.deny(request, entry, key)
+        denial = await exchange.deny(self, request, entry, key)
         if self._on_denied is not None:
             custom = await self._on_denied.call(request.can_wait, request.given(), denial.decision)
             denial = exchange.denial = denial._replace(custom=custom)
@@ -209,6 +212,7 @@ class Rule:
         charge, decision = Charge(), lease.decision
         charge.rule, charge.owners, charge.limiter, charge.key = self, (), jobs._wide, key
         charge.decision, charge.lease = decision, lease
+        charge.origin = request.origin
         exchange.charges.append(charge)
         exchange.has_dry_run = exchange.has_dry_run or self.dry_run
         if exchange.has_dry_run:
@@ -280,7 +284,7 @@ class Rule:
         limiter, terms, _ = attached
         if self._denies_missing_key:
             if not self.dry_run:
-                return await exchange.deny(request, (terms, None))
+                return await exchange.deny(self, request, (terms, None))
             if not exchange.is_preview:
                 self._dry_run_log.write(self.name_of(limiter), request, None)
         elif self._missing_key_warning:
@@ -374,6 +378,7 @@ class Rule:
         own = inherited.keys() - self.of_group
         over_group = {name: inherited[name] for name in own & chosen.of_group}
         rule = Rule(chosen.limit, chosen.limiters, cast(Options, {**inherited, **chosen.options, **over_group}))
+        rule.identity = self.identity
         rule.of_group = rule.options.keys() - own - (chosen.options.keys() - chosen.of_group)
         return rule
 

@@ -13,6 +13,7 @@ from ..._limiter import Limiter
 from ..._right_call import right_call
 from ..._shared import SharedLimiter
 from ...exception import RateLimitException
+from .._charges import Charge, note_status
 from .._held_body import arelease
 from .._report import report_once
 from .._request import ScopeRequest
@@ -226,6 +227,7 @@ class RateLimitMiddleware:
             if self.limit is not None:
                 request = AsgiRequest(scope)
                 request.middleware, request.receive, request.body = self, receive, None
+                first_charge = len(exchange.charges)
                 try:
                     denial = await self.limit.decide(request, exchange, Marks.exist and not is_routed(scope))
                 except Exception as raised:
@@ -235,6 +237,8 @@ class RateLimitMiddleware:
                 else:
                     if denial is not None:
                         app = self._responder(denial, scope)
+                    elif exchange.may_refund and not is_outermost:
+                        send = noting_status(exchange.refundable(first_charge, None), send)
                 if request.body:
                     app_receive = request.body.replay
             await app(scope, app_receive, send)
@@ -261,6 +265,8 @@ class RateLimitMiddleware:
                 scope[FINISHED] = scope.pop(NAME, None)
                 if exchange.leases:
                     await arelease(exchange.leases)
+            else:
+                exchange.mark_served_if_repeated(self.limit)
 
     def _responder(self, denial: Denial, scope: Scope) -> App:
         """Returns the application that sends a denial, through the 429 handler if there is one."""
@@ -287,6 +293,15 @@ def add_headers(exchange: Exchange, send: Send) -> Send:
         await send(message)
 
     return send_with_headers
+
+
+def noting_status(charges: list[Charge], send: Send) -> Send:
+    async def note_and_send(message: Message) -> None:
+        if "status" in message:
+            note_status(charges, message["status"])
+        await send(message)
+
+    return note_and_send
 
 
 async def respond(denial: Denial, scope: Scope, receive: Receive, send: Send) -> None:

@@ -7,8 +7,7 @@ from typing import Any, ParamSpec, TypeVar, cast
 
 from asgiref.sync import iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings
-from django.http import HttpRequest, HttpResponse, HttpResponseBase
-from django.http.response import ResponseHeaders
+from django.http import HttpRequest, HttpResponseBase
 from django.urls import Resolver404, get_resolver
 from django.utils.decorators import method_decorator
 from django.views import View
@@ -16,17 +15,20 @@ from django.views import View
 from ..._concurrency.lease import Lease
 from ..._guard import RateLimited
 from ...exception import RateLimitException
+from .._charges import note_status
 from .._function import run
 from .._held_body import arelease, release
 from .._report import report_once
 from .._request import EnvironRequest, Header, ScopeRequest, carrier
 from .._targets import FOR_ONE_VIEW
-from ..exchange import NAME, Denial, Exchange, Withdrawn, as_text
+from ..exchange import NAME, Denial, Withdrawn, as_text
 from ..group import Limits
 from ..limit import RateLimit
 from ..routes import NO_ROUTE, Route
+from ._inner_requests import join_exchange
 from ._leases import release_after_view, release_with
 from ._ninja_order import watch_order
+from ._responses import response_of, with_headers
 from ._results import Results, clear_suspicion, is_suspect, results_of, suspect, warn_of_helper
 from ._routes import (
     Role,
@@ -267,8 +269,7 @@ async def handle_request(
     `decorated` is the same request if the limit is a decorator, and None for the middleware.
     """
     request, can_wait, is_default = checked.given(), checked.can_wait, decorated is None
-    held = carrier(request)
-    exchange = held.get(NAME) or held.setdefault(NAME, Exchange())
+    exchange = join_exchange(checked, request)
     is_outermost, is_nested = not exchange.has_sender, exchange.is_in_django
     exchange.is_in_django = True
     if is_outermost:
@@ -280,6 +281,7 @@ async def handle_request(
         if limit is not None:
             denial = await limit.decide(checked, exchange, is_default)
         if denial is None:
+            refundable = exchange.refundable(first_charge, checked.origin) if exchange.may_refund else ()
             try:
                 response = get_response(request)
                 if not isinstance(response, HttpResponseBase) and isawaitable(response):
@@ -296,6 +298,8 @@ async def handle_request(
             finally:
                 if not is_default:
                     exchange.mark_served(first_charge)
+            if refundable and isinstance(response, HttpResponseBase):
+                note_status(refundable, response.status_code)
             if exchange.withdrawn and not is_nested:
                 exchange.recognize(response)
             if is_suspect(response):
@@ -312,7 +316,7 @@ async def handle_request(
             raise exception
         else:
             response = response_of(denial)
-            if not is_outermost and not is_default:
+            if not is_outermost and (decorated or checked.origin):
                 # Only Django can tell one response from another. A middleware may rewrite that of a route's denial.
                 own = response if is_nested and not checked.is_on_way_in() else None
                 exchange.withdraw(Withdrawn(denial, response.status_code, own), earlier)
@@ -324,8 +328,8 @@ async def handle_request(
         if is_outermost:
             if exchange.may_refund or exchange.replaced:
                 await exchange.refund(response.status_code, can_wait)
-            for name, value in exchange.merge(as_text(exchange.finalize()), response.items()):
-                response[name] = value
+            if limit_headers := as_text(exchange.finalize()):
+                response = with_headers(response, exchange.merge(limit_headers, response.items()))
         if exchange.leases and not is_nested and checked.surrounds_view():
             await release_after_view(request, response, can_wait)
         return response
@@ -340,6 +344,7 @@ async def handle_request(
             if exchange.due:
                 await exchange.flush(can_wait)
             exchange.stop_flushing()
+            exchange.has_returned = exchange.has_sender
             # A test has called the view directly, so nobody will close the request.
             if exchange.leases and decorated and getattr(request, "resolver_match", None) is None:
                 if can_wait:
@@ -355,15 +360,3 @@ def respond(request: HttpRequest, raised: AnsweredRequest) -> Any:
     for name, value in exchange.merge(as_text(raised.denial.headers), response.items()):
         response[name] = value
     return response
-
-
-def response_of(denial: Denial) -> Any:
-    if isinstance(denial.custom, HttpResponseBase):
-        # A copy, because the application may reuse its response, where our `Retry-After` would then pass for its own.
-        # `copy.copy` rejects a template response that is not rendered yet.
-        custom = denial.custom_response()
-        response = object.__new__(type(custom))
-        vars(response).update(vars(custom), headers=ResponseHeaders(custom.headers))
-        return response
-    denial = denial.with_custom_body()
-    return HttpResponse(denial.body, status=denial.status, content_type=denial.content_type)

@@ -1,8 +1,6 @@
 """Limits for Flask applications, blueprints and individual views."""
 
-import copy
 import functools
-import inspect
 import math
 import weakref
 from collections.abc import Callable, Iterator
@@ -24,10 +22,12 @@ from .._held_body import release
 from .._report import report_once
 from .._request import EnvironRequest
 from .._targets import FOR_ONE_VIEW
-from ..exchange import NAME, NAMES, Denial, Exchange, Withdrawn, as_text
+from ..exchange import NAME, Denial, Exchange, Withdrawn
 from ..limit import RateLimit
 from ..routes import Route, handler_of, undecorated
 from ._leases import LEASES, hold_during_final_stream, hold_during_stream
+from ._order import check_order, checked_apps, layers, wrappers
+from ._responses import add_headers, note_status_of, with_headers
 from ._routes import add_command, describe_hook, marks_of, route_of
 
 OWNER = "ratelimit.flask_app"
@@ -35,9 +35,6 @@ OWNER = "ratelimit.flask_app"
 P = ParamSpec("P")
 R = TypeVar("R")
 
-wrappers: "weakref.WeakKeyDictionary[Any, weakref.ref[Any]]" = weakref.WeakKeyDictionary()
-"""Maps each function decorated with `limit.flask` to its rate-limited wrapper."""
-checked_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
 bypassing_apps: "weakref.WeakSet[Flask]" = weakref.WeakSet()
 
 HAS_SIGNALS = hasattr(request_started, "receivers")
@@ -118,8 +115,10 @@ def limit_target(limit: RateLimit, target: Any) -> Any:
     if isinstance(target, (Flask, Blueprint)):
         limit_app(limit, target)
     elif isinstance(target, type) and issubclass(target, View):
-        # A new list, because the old one may belong to a base class.
-        target.decorators = [*target.decorators, limit.flask]
+        # An application factory may run twice.
+        if limit.flask not in target.decorators:
+            # A new list, because the old one may belong to a base class.
+            target.decorators = [*target.decorators, limit.flask]
     else:
         return limit_view(limit, target)
     return target
@@ -246,6 +245,8 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
             after_this_request(exchange.recognize)
             # Not returned: the caller may not be Flask, and would take the response for a truthy result.
             raise answered
+        if exchange.may_refund:
+            watch_status(exchange, first_charge, flask_request)
         try:
             # In an async view, the caller awaits an async function itself.
             return (view if is_loop_running() else current_app.ensure_sync(view))(*args, **options)
@@ -261,33 +262,26 @@ def limit_view(limit: RateLimit, view: Callable[P, R]) -> Callable[P, R]:
     return cast(Callable[P, R], limited)
 
 
-def check_order(app: Flask) -> None:
-    """On an application's first request, warns of views that were routed before their limit was applied."""
-    if app in checked_apps:
-        return
-    checked_apps.add(app)
-    routed = {function for view in app.view_functions.values() for function in layers(view)}
-    for endpoint, view in app.view_functions.items():
-        if inspect.isfunction(view) and view in wrappers and wrappers[view]() not in routed:
-            report_once(f"not_attached: a limit of the view {endpoint} is off. Write @limit.flask below the route")
-
-
-def layers(view: Any) -> Iterator[Any]:
-    """Yields a function and each function that its decorators wrap."""
-    while inspect.isfunction(view):
-        yield view
-        view = getattr(view, "__wrapped__", None)
-
-
 def check(limit: RateLimit, group: Flask | Blueprint) -> Response | None:
     """Checks the current request against the limit of an application or blueprint. Returns the denial, if any."""
     exchange, flask_request = current(group)
-    earlier = len(exchange.attached)
+    earlier, first_charge = len(exchange.attached), len(exchange.charges)
     denial = run(limit.decide(flask_request, exchange, True))
     # A view's limit that replaces this one also takes its name in the headers.
     if limit._override_defaults and limit not in exchange.reached:
         del exchange.attached[earlier:]
-    return None if denial is None else response_of(denial)
+    if denial is None:
+        if exchange.may_refund:
+            watch_status(exchange, first_charge, flask_request)
+        return None
+    response = response_of(denial)
+    if flask_request.origin:
+        exchange.withdraw(Withdrawn(denial, response.status_code, None), None)
+    return response
+
+
+def watch_status(exchange: Exchange, first_charge: int, flask_request: EnvironRequest) -> None:
+    after_this_request(functools.partial(note_status_of, exchange.refundable(first_charge, flask_request.origin)))
 
 
 def rate_limited(raised: Exception) -> Response:
@@ -306,10 +300,11 @@ def rate_limited(raised: Exception) -> Response:
 
 def current(group: Flask | Blueprint | None = None, function: Any = None) -> tuple[Exchange, EnvironRequest]:
     """Returns the current request's exchange, and the request in its framework-independent form."""
-    environ = request.environ
+    own = cast(Any, request)._get_current_object()
+    environ = own.environ
     exchange = environ.get(NAME)
-    if exchange is None:
-        exchange = environ[NAME] = Exchange()
+    if exchange is None or exchange.is_over():
+        exchange = environ[NAME] = exchange.successor() if exchange else Exchange()
         exchange.has_sender = exchange.will_flush = True
         exchange.awaits_final_status = HAS_SIGNALS
         after_this_request(functools.partial(add_headers, exchange))
@@ -318,27 +313,23 @@ def current(group: Flask | Blueprint | None = None, function: Any = None) -> tup
             replace_signals(app)
     flask_request = FlaskRequest(environ, request)
     flask_request.group, flask_request.function = group, function
+    flask_request.origin = exchange.origin_of(own, has_same_environ)
     return exchange, flask_request
 
 
-def add_headers(exchange: Exchange, response: Response) -> Response:
-    if exchange.withdrawn:
-        exchange.recognize(response)
-    if exchange.may_refund or exchange.replaced:
-        run(exchange.refund(response.status_code, False))
-    limit_headers = as_text(exchange.finalize())
-    exchange.stop_flushing()
-    if any(name.lower() in NAMES for name, _ in response.headers):
-        limit_headers = exchange.merge(limit_headers, response.headers)
-        response.headers.clear()
-    for name, value in limit_headers:
-        response.headers.add(name, value)
-    return response
+def is_owner(own: Any, exchange: Exchange) -> bool:
+    """Returns whether this request has created the exchange, and not a middleware or an outer request."""
+    return OWNER in own.environ and exchange.first_request is not None and exchange.first_request() is own
+
+
+def has_same_environ(one: Any, other: Any) -> bool:
+    """Tells the request of a mounted application from an inner request."""
+    return one.environ is other.environ
 
 
 def apply_refund_if(app: Flask, response: Response, **_: Any) -> None:
     """Receives `request_finished`. The `after_request` hooks run after `add_headers`, and may change the status."""
-    environ = request.environ
+    environ = cast(Any, request)._get_current_object().environ
     # An application that a view or a hook delegates to shares the exchange, but does not decide the status.
     if environ.get(OWNER) is not app:
         return
@@ -349,8 +340,11 @@ def apply_refund_if(app: Flask, response: Response, **_: Any) -> None:
 
 def settle_due_charges(_: object, **__: Any) -> None:
     """Settles what `add_headers` did not: in debug and testing mode, a view's exception leaves no response."""
-    if exchange := request.environ.get(NAME):
+    own = cast(Any, request)._get_current_object()
+    if exchange := own.environ.get(NAME):
         exchange.stop_flushing()
+        if exchange.is_finalized and is_owner(own, exchange):
+            exchange.has_returned = True
         if exchange.leases:
             release(g.pop(LEASES, ()))
 
@@ -379,9 +373,8 @@ def response_of(denial: Denial, was_raised: bool = False) -> Response:
             custom = current_app.ensure_sync(handler)(LimitedRequest(denial))
     if not (callable(custom) or isinstance(custom, (str, bytes, dict, list, tuple, Iterator))):
         return default_response(denial.with_custom_body())
-    # A copy, because the application may reuse its response, where our `Retry-After` would then pass for its own.
-    response = copy.copy(current_app.make_response(cast(Any, custom)))
-    response.headers = response.headers.copy()
+    original = current_app.make_response(cast(Any, custom))
+    response = with_headers(original, original.headers)
     has_status = isinstance(custom, tuple) and isinstance(custom[1], (int, str))
     if response.status_code == 200 and not has_status:
         response.status_code = denial.status

@@ -4,6 +4,7 @@ import copy
 
 import flask
 import pytest
+from flask.views import MethodView
 from interfaces import call, passed, warns
 
 from ratelimit import Limiter, ManualClock
@@ -65,3 +66,15 @@ def test_a_handler_that_delegates_to_ours_runs_once():
     app.add_url_rule("/limit", "limit", RateLimit("0/day").flask(lambda: ""))
     app.add_url_rule("/guard", "guard", Limiter("0/day").limit(key="ada")(lambda: ""))
     assert (call(app, "/limit").status, call(app, "/guard").status, len(seen)) == (429, 429, 2)
+
+
+def test_a_view_class_gets_each_limit_once():
+    class Report(MethodView):
+        def get(self):
+            return ""
+
+    hourly, daily = RateLimit("sliding 4/hour"), RateLimit("sliding 9/day")
+    for _ in range(2):
+        app = flask.Flask("app")
+        app.add_url_rule("/", view_func=daily.flask(hourly.flask(Report)).as_view("report"))
+    assert (passed(app), daily.limiter.remaining("192.0.2.1")) == (4, 5)

@@ -4,6 +4,7 @@ import json
 import os
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -173,10 +174,17 @@ def response_to(request: Any, respond: Respond, stream: Respond) -> Any:
             fail(request)
         case "stream" | "abort":
             return stream(body, status)
+        case "constant":
+            return constant_response(respond)
         case "timeout":
             stalled.append(request)
             status = 504
     return respond(body, status)
+
+
+@cache
+def constant_response(respond: Respond) -> Any:
+    return respond("constant", 200)
 
 
 def usage(request: Any) -> str:

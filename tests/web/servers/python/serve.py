@@ -56,6 +56,8 @@ def flask() -> Any:
         if request.headers.get("x-end") == "late":
             g.late_status = response.status_code
             response.status_code = 200
+        elif request.headers.get("x-end") == "masked":
+            g.late_status = 200
         return response
 
     def set_late_status(response: Response) -> Response:

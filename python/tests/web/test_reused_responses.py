@@ -1,0 +1,66 @@
+"""A response that the application sends to many clients keeps its headers, and each client gets its own items."""
+
+from concurrent.futures import ThreadPoolExecutor
+from threading import Barrier
+
+import flask
+import pytest
+from django.http import HttpResponse
+from django.urls import path
+from fastapi import FastAPI, Response
+from interfaces import call, django_site
+
+from ratelimit import ManualClock
+from ratelimit.web import RateLimit, RateLimitMiddleware, by_ip
+
+UPSTREAM = '"upstream";r=7'
+
+
+def limit_with_costs():
+    return RateLimit("9/minute", cost=lambda request: int(by_ip(request)[-1]), fields="legacy", clock=ManualClock())
+
+
+def assert_own_items(app, client, theirs=()):
+    headers = call(app, peer=f"192.0.2.{client}").headers
+    left = 9 - client
+    items = [f'"default";a={left};w=60;r={left};t=60', *theirs]
+    assert [value for name, value in headers if name == "ratelimit"] == [", ".join(items)]
+    assert [value for name, value in headers if name == "x-ratelimit-remaining"] == [str(left)]
+
+
+@pytest.mark.parametrize("headers", [{}, {"RateLimit": UPSTREAM}])
+@pytest.mark.parametrize("kind", ["flask", "django", "fastapi", "wsgi"])
+def test_a_constant_response_stays_as_it_is(kind, headers):
+    limit = limit_with_costs()
+    response = {"django": HttpResponse, "fastapi": Response}.get(kind, flask.Response)("ok", headers=headers)
+    before, listed = list(response.headers.items()), list(response.headers.items())
+
+    def wsgi(_, start_response):
+        start_response("200 OK", listed)
+        return []
+
+    with django_site("wsgi", [path("", limit.django(lambda _: response))]) as site:
+        apps = {"django": site, "flask": flask.Flask("app"), "fastapi": FastAPI(), "wsgi": limit.wsgi(wsgi)}
+        apps["flask"].get("/")(limit.flask(lambda: response))
+        apps["fastapi"].get("/", dependencies=[limit.fastapi()])(lambda: response)
+        apps["fastapi"].add_middleware(RateLimitMiddleware)
+        for client in (1, 2, 3):
+            assert_own_items(apps[kind], client, headers.values())
+    assert list(response.headers.items()) == listed == before
+
+
+@pytest.mark.parametrize("kind", ["flask", "django"])
+def test_threads_that_hold_one_response_get_their_own_items(kind):
+    limit, barrier = limit_with_costs(), Barrier(3, timeout=60)
+    response = HttpResponse() if kind == "django" else flask.Response()
+
+    def meet(with_headers):
+        barrier.wait()
+        return with_headers
+
+    app, view = flask.Flask("app"), limit.django(lambda _: response)
+    app.get("/")(limit.flask(lambda: response))
+    app.after_request(meet)
+    urls = [path("", lambda request: meet(view(request)))]
+    with django_site("wsgi", urls, MIDDLEWARE=[]) as site, ThreadPoolExecutor(3) as pool:
+        list(pool.map(assert_own_items, [site if kind == "django" else app] * 3, (1, 2, 3)))
