@@ -39,7 +39,7 @@ class Charge:
     """None if the request costs 0."""
     state: State = "held"
     is_served = False
-    """Whether the decorated function that it paid for has run, which rules out a rollback."""
+    """Whether the work that it paid for has run, which rules out a rollback."""
     origin: object = None
     """The `origin` of its request."""
     error_status: int | None = None

@@ -1,5 +1,6 @@
 """The Starlette and FastAPI parts of the ASGI middleware: route lookup and exception handlers."""
 
+import re
 import sys
 from collections.abc import Iterable, Iterator
 from http import HTTPStatus
@@ -93,16 +94,22 @@ def route_among(routes: Iterable[Any], scope: Scope, prefix: str, mounts: list[A
 
 
 def match_among(routes: Iterable[Any], scope: Scope) -> tuple[Any, Scope] | None:
-    """Returns the matching route and its child scope. Recent versions of FastAPI fall back to a GET route for HEAD."""
-    is_head = scope.get("method") == "HEAD"
+    """Returns the matching route and its child scope."""
+    takes_get = scope.get("method") == "HEAD" and serves_head_by_get()
     fallback = None
     for route in single_routes(routes):
         match, child_scope = route.matches(scope)
         if match == Match.FULL:
             return route, child_scope
-        if is_head and fallback is None and match == Match.PARTIAL and "GET" in (getattr(route, "methods", None) or ()):
-            fallback = route, child_scope
+        if takes_get and match == Match.PARTIAL and "GET" in (getattr(route, "methods", None) or ()):
+            fallback = fallback or (route, child_scope)
     return fallback
+
+
+def serves_head_by_get() -> bool:
+    """Returns whether FastAPI falls back to a GET route. Older versions send a 405, which must not use its permits."""
+    version = getattr(sys.modules.get("fastapi"), "__version__", "0.0")
+    return [int(number) for number in re.findall(r"\d+", version)] >= [0, 170]
 
 
 def describe(route: Any, path: str, method: str, apps: list[Any]) -> Route:
