@@ -128,7 +128,7 @@ test("Vercel's edge runtime limits by the key that is given, and asks for one", 
   const runtime = new EdgeRuntime();
   compileFor(runtime);
   runtime.evaluate(`(() => {${text}})()`);
-  assert.match(runtime.evaluate("refused"), /^key is missing.*write key: byIp\(\{ trustedProxies: 1 \}\)/i);
+  assert.match(runtime.evaluate("refused"), /^key is missing.*write key: byIp\(\{ trustedProxies: … \}\)/i);
   const statuses = [];
   for (const address of ["203.0.113.7", "203.0.113.7", "203.0.113.8"]) {
     const response = await runtime.dispatchFetch("http://edge/", { headers: { "x-forwarded-for": `1.1.1.1, ${address}` } });

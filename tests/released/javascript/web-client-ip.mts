@@ -1,6 +1,6 @@
 // The result of `byIp()`: as a function, and in each of its uses as a key source.
 import assert from "node:assert/strict";
-import { byIp, type ClientIp, type FromRequest, rateLimit as onExpress } from "ratelimit-rs/express";
+import { byHeader, byIp, type ClientIp, type FromRequest, rateLimit as onExpress } from "ratelimit-rs/express";
 import { rateLimit as onFetch } from "ratelimit-rs/fetch";
 import { rateLimit as onHono } from "ratelimit-rs/hono";
 import { rateLimit as onKoa } from "ratelimit-rs/koa";
@@ -18,3 +18,11 @@ onKoa("5/minute", { key: [clientIp, (context) => context.path] });
 onHono("5/minute", { key: (context) => context.req.header("x-user") ?? clientIp });
 RateLimit("5/minute", { key: clientIp, skip: (request, response) => request.user.isAdmin || response.locals.isFree });
 onFetch("5/minute", { key: clientIp, skip: (_, env: { readonly FREE: boolean }) => env.FREE });
+
+let key = byIp();
+key = byHeader("x-api-key");
+const parts = [byIp()];
+parts.push(byHeader("x-api-key"));
+RateLimit("5/minute", { key: [key, parts, byHeader("x-tenant")], skip: (request) => request.user.isAdmin });
+RateLimit("5/minute", { key: byHeader("x-tenant"), skip: (request) => request.user.isAdmin });
+onKoa("5/minute", { key: async (context) => context.state.user ?? byHeader("x-tenant") });

@@ -57,14 +57,6 @@ export const fetchClient: ClientReader<Request, unknown> = {
   peer: addressOf,
 };
 
-/** Next does not expose the peer address. */
-export const nextClient: ClientReader<Request, unknown> = {
-  hasAddress: false,
-  lines: standardLinesOf,
-  address: () => undefined,
-  peer: () => undefined,
-};
-
 /** The runtime's own object, or one that holds it as `server`. The adapter for Node.js sets `incoming`. */
 interface HonoBindings {
   readonly server?: HonoBindings;
@@ -106,7 +98,7 @@ function isStandardRequest(value: unknown): boolean {
 /** Returns the reader for the first argument of a key function, or throws if that is something else. */
 export function clientReaderFor(request: unknown): ClientReader<unknown, unknown> {
   const given = Object(request);
-  if (isStandardRequest(given)) return "nextUrl" in given ? nextClient : fetchClient;
+  if (isStandardRequest(given)) return fetchClient;
   if (isStandardRequest(given.req?.raw)) return honoClient;
   if (given.headers === undefined) wrongType("request", request, "the request, or the context in Koa and Hono");
   if (given.raw?.headers !== undefined) return fastifyClient;
