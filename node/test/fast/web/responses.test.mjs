@@ -106,6 +106,8 @@ test("Koa: an SDK's error keeps its Headers", async (context) => {
   const app = await start(context, "Koa", () => [{ path: "/", limits: [["sliding 1/day"]], answer: () => Promise.reject(error) }]);
   assert.equal((await app.ask("/")).status, 500);
   assert.equal(error.headers, headers);
+  assert.equal(headers.get("x-request-id"), "7");
+  for (const name in headers) assert.fail(`Koa 2 would send ${name} as a header`);
   assert.deepEqual([...headers], [["x-request-id", "7"]]);
 });
 
