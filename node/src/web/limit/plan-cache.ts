@@ -26,6 +26,11 @@ export class PlanCache<T> {
     return isSame ? entry.value : undefined;
   }
 
+  /** Returns what was built for the plan, even if its limit has changed since. */
+  previous(plan: object): T | undefined {
+    return this.#entries.get(plan)?.value;
+  }
+
   set(plan: object, value: T): void {
     const { limit, max, windowMs }: WithLimit = plan;
     this.#entries.set(plan, { limit: comparable(limit), max, windowMs, value });

@@ -98,6 +98,7 @@ test("an empty max is accepted if its limit is turned off", async () => {
   for (const own of [undefined, { timeWindow: 1000 }, { max: "" }]) {
     assert.equal(await policyOf({ max: "", enabled: false }, own), undefined);
   }
+  assert.equal(await policyOf({}, { max: "", enabled: false }), undefined);
   assert.equal(await policyOf({ max: 4 }, { max: "", enabled: false }), undefined);
   expectWarnings();
 });

@@ -114,6 +114,7 @@ test("a plan whose limit is changed in place follows the change, and an unchange
   for (const [plan, setCount] of [
     [{ limit: ONCE }, (plan, count) => (plan.limit = `sliding ${count}/day`)],
     [{ max: 1, windowMs: 1000, clock: () => 0 }, (plan, count) => (plan.max = count)],
+    [{}, (plan, count) => (plan.limit = () => `sliding ${count}/day`)],
     [{ limit: [policy] }, (_, count) => (policy.limit = count)],
   ]) {
     function* changing() {
