@@ -130,3 +130,36 @@ for (const [name, rateLimit, send] of [
     expectWarnings();
   });
 }
+
+test("a wrapper that returns an earlier one's response shows each limit once", async () => {
+  const request = newRequest();
+  const first = await onNext("sliding 100/day", { key, name: "site" })()(request);
+  const second = await onNext(FIVE, { key, name: "api" })(() => first)(request);
+  assert.deepEqual(namesIn(second), ['"site";a=99', '"api";a=4']);
+});
+
+test("inside another limit, a batch's headers show only its last item", async () => {
+  const send = BATCHES.fetch(null, [FIVE, { key, name: "site" }], ["sliding 9/day", { key }], () => new Response());
+  assert.deepEqual(namesIn(await send()), ['"site";a=4', '"default";a=3']);
+});
+
+test("a limit that has only skipped the request rolls back the others when it denies", async () => {
+  const site = new Limiter(FIVE);
+  const limit = onFetch("0/day", { key: (_, user) => user, onMissingKey: "allow" });
+  const loggedIn = (request) => limit(assert.fail)(request, "ada");
+  assert.equal((await onFetch(site, { key })(limit(loggedIn))(newRequest())).status, 429);
+  assert.equal(site.remaining("ada"), 5);
+});
+
+test("Hono: an acknowledgement from before the check earns no refund", async () => {
+  const logins = new Limiter(FIVE);
+  let resume;
+  const app = new Hono().use(onHono(FIVE, { key }), async (context, next) => {
+    resume = next;
+    return context.body(null, 202);
+  });
+  app.use(onHono(logins, { key, refundIf: (status) => status < 400 }), (context) => context.body(null, 401));
+  await app.request("/");
+  await resume();
+  assert.equal(logins.remaining("ada"), 4);
+});
