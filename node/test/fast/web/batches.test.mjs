@@ -163,3 +163,11 @@ test("Hono: an acknowledgement from before the check earns no refund", async () 
   await resume();
   assert.equal(logins.remaining("ada"), 4);
 });
+
+test("inside a site's limit, a batch's success refunds only the items that have succeeded", async () => {
+  const logins = new Limiter("sliding 9/day");
+  const statuses = [401, 200, 401, 302, 200, 200];
+  const work = () => new Response(null, { status: statuses.shift() });
+  await BATCHES.fetch(null, [FIVE, { key }], [logins, { key, refundIf: [[200, 399]] }], work)();
+  assert.equal(logins.remaining("ada"), 7);
+});

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Hono } from "hono";
+import { Limiter } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit } from "ratelimit-rs/hono";
 
@@ -43,4 +44,16 @@ test("a success that outer middleware renders counts, unless the handler refunds
   app.get("/unmarked", () => {});
   assert.deepEqual(await statuses(app, "/marked"), [200, 200, 200, 200, 200]);
   assert.deepEqual(await statuses(app, "/unmarked"), [200, 200, 200, 429, 429]);
+});
+
+test("inside a site's limit, a 401 counts although a middleware turns it into a redirect", async () => {
+  const logins = new Limiter("sliding 5/day");
+  const app = new Hono().use(rateLimit("sliding 9/day", { key: () => "ada" }), async (context, next) => {
+    await next();
+    context.res = context.redirect("/");
+  });
+  const login = rateLimit(logins, { key: () => "ada", refundIf: async (status) => status < 400 });
+  app.get("/:status", login, (context) => context.body(null, Number(context.req.param("status"))));
+  for (const status of [200, 200, 401]) assert.equal((await app.request(`/${status}`)).status, 302);
+  assert.equal(logins.remaining("ada"), 4);
 });
