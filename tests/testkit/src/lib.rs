@@ -13,8 +13,8 @@
 //! - [`leases`] has those of leases with IDs, for stores;
 //! - [`Worlds::stream`] starts the generator of random worlds and hands them over one by one.
 //!
-//! These types define the format of the files, which `tests/vectors/index.json` lists by kind. A file has a `name`, what
-//! it `probes`, and its `cases`. Numbers that take part in a decision are below 2^53, so a double holds them. Larger
+//! These types define the format of the files, which `tests/vectors/index.json` lists by kind. A file has a `name`,
+//! what it `probes`, and its `cases`. The numbers in a decision are below 2^53, so a double holds them. Larger
 //! arguments are always rejected, also after rounding. A number that no `u64` holds is a decimal string, and its case
 //! has `beyond_u64`, so that a reader without such numbers can leave it out.
 //!
