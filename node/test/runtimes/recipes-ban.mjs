@@ -143,11 +143,17 @@ for (const [name, [start, escaping]] of Object.entries(APPLICATIONS)) {
   });
 }
 
-for (const [index, limit] of ['limit: "sliding 5/day"', 'max: "sliding 5/day"'].entries()) {
-  test(`beside a ban, two instances of Fastify with ${limit} share their limits, settle and refund`, async (context) => {
-    const own = { limit: "sliding 3/day", key: (request) => [request.user, index] };
+const PLUGINS = [
+  ['limit: "sliding 5/day"', ""],
+  ['limit: "sliding 5/day"', 'hook: "preHandler", '],
+  ['max: "sliding 5/day"', ""],
+];
+
+for (const [index, [limit, hook]] of PLUGINS.entries()) {
+  test(`beside a ban, two instances of Fastify with ${hook}${limit} share, settle and refund`, async (context) => {
+    const own = { limit: "sliding 3/day", key: () => `user ${index}` };
     const code = configured(recipeOf(TITLE), redis.url);
-    const start = () => onFastify(context, code, own, fastifySteps(limit, 'hook: "preHandler",'));
+    const start = () => onFastify(context, code, own, fastifySteps(limit, hook));
     const [first, second] = [await start(), await start()];
     const [payer, user] = [from(`198.18.${index}.1`), from(`198.18.${index}.2`)];
     seen.peer = "10.0.0.1";
