@@ -99,7 +99,8 @@ def test_what_a_cancelled_task_would_get_is_given_back(redis: Redis, client: Cli
             tasks[0].cancel()
             tasks[1].cancel()
         assert (await tasks[2]).allowed
-        assert (await asyncio.gather(*tasks, return_exceptions=True))[:1] != [None]
+        await asyncio.wait(tasks)
+        assert [task.cancelled() for task in tasks] == [True, True, False]
 
     asyncio.run(run())
     asyncio.run(eventually(lambda: limiter.remaining("ada") == 4))
