@@ -54,7 +54,7 @@ async fn a_prepared_check_plans_nothing_and_uses_the_index_of_a_small_table() {
     assert!(warm[start..].contains("{INDEXSCAN") && !warm[start..].contains("{SEQSCAN"));
     assert_eq!(check().await, 87);
     let plans = log()[warm.len()..].matches("{PLANNEDSTMT").count();
-    assert_eq!(plans, usize::from(!cfg!(target_os = "linux")));
+    assert_eq!(plans, 0);
 }
 
 #[tokio::test]
