@@ -22,15 +22,29 @@ class Reservations:
             self.assertEqual(first("jobs.in_flight('ada')"), 0)
 
 
-class InRedis(Reservations, earlier_release.InRedis):
+class BucketViews:
+    """A larger view stores a level below zero, which is no debt for that view. A cluster has no such views."""
+
+    def test_each_release_reads_what_a_bucket_view_of_the_other_has_used(self):
+        older, newer = self.join(OLDER, NEWER)
+        for worker in (older, newer):
+            worker("(slow := shared('bucket 10 + 1/day', name='plans', store=store)).ready(60)")
+            worker("(fast := slow.with_limits('bucket 1000 + 1/hour'))")
+        for key, first, second in [("ada", older, newer), ("eve", newer, older)]:
+            self.assertEqual(first(f"fast.check({key!r}, 600).remaining"), 400)
+            self.assertEqual(second(f"slow.remaining({key!r}), fast.check({key!r}, 100).remaining"), [0, 300])
+            self.assertEqual(first(f"fast.remaining({key!r})"), 300)
+
+
+class InRedis(BucketViews, Reservations, earlier_release.InRedis):
     pass
 
 
-class InPostgres(Reservations, earlier_release.InPostgres):
+class InPostgres(BucketViews, Reservations, earlier_release.InPostgres):
     pass
 
 
-class InFile(earlier_release.InFile):
+class InFile(BucketViews, earlier_release.InFile):
     pass
 
 
@@ -38,7 +52,7 @@ class InCluster(earlier_release.InCluster):
     pass
 
 
-class InSwapStore(Reservations, Beside, Processes):
+class InSwapStore(BucketViews, Reservations, Beside, Processes):
     def setUp(self):
         super().setUp()
         self.time = self.clock(NOW)

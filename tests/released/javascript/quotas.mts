@@ -47,3 +47,11 @@ import type { Cluster, ClusterStatus } from "ratelimit-rs";
   const { leader, isLeader, connected, missing }: ClusterStatus = cluster.status();
   return [leader, isLeader, connected, missing];
 };
+
+// Views that give a token bucket another capacity and rate.
+const bucket = "bucket 10 + 1/day";
+for (const slow of [new Limiter(bucket), shared(bucket, { name: "buckets", store: "memory://" })]) {
+  await slow.charge("ada", 10);
+  const { remaining } = await slow.withLimits("bucket 1000 + 1/hour").charge("ada", 1);
+  if (remaining !== 989) throw new Error(`the view has ${remaining} permits left`);
+}

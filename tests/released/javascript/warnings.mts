@@ -83,3 +83,8 @@ const proxied = Fastify();
 await proxied.register(rateLimit, { limit: "9/day" });
 await proxied.inject({ url: "/", headers: { "x-real-ip": "203.0.113.7" } });
 expectWarning("missing_forwarding_field");
+
+import { rateLimit as forExpress, ipKeyGenerator } from "ratelimit-rs/express";
+
+await forExpress("9/day").resetKey(ipKeyGenerator("2001:db8::1"));
+expectWarning("ignored_option");

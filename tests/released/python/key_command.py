@@ -51,3 +51,8 @@ if sys.platform == "linux":
                 state = json.loads(subprocess.check_output(of_jobs))
                 assert state.items() >= fields.items()
                 assert state["usage"][0].items() >= {"policy": 0, "used": 1, "blocked": False}.items()
+
+        plan = "bucket 1000 + 1/hour"
+        assert shared("bucket 10 + 1/day", name="plans", store=store).with_limits(plan).check("ada", cost=600)
+        of_plan = [*command, "key", "show", "ada", "--store", store, "--name", "plans", "--with-limits", plan, "--json"]
+        assert json.loads(subprocess.check_output(of_plan))["usage"][0]["remaining"] == 400

@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "a value that cannot be made fails the test")]
 #![allow(deprecated, unused_must_use, reason = "users get a warning, and their program still compiles")]
 
+mod bucket_views;
 mod calendars;
 mod concurrency;
 mod conversions;
