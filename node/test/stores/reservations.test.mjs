@@ -86,7 +86,8 @@ test("a file store and a cluster reject reservations, and name the stores that h
   context.after(() => cluster.leave());
   const message =
     "store has no lease IDs; reserve and release need Redis, PostgreSQL, a swap store, or a limit in memory";
-  for (const store of [pathToFileURL(directory).href, cluster]) {
+  const files = process.platform === "linux" ? [pathToFileURL(directory).href] : [];
+  for (const store of [...files, cluster]) {
     const jobs = native.concurrency(1, { name: "anonymous", store });
     await assert.rejects(jobs.reserve("a", { id: "one" }), { code: "unsupported", field: "store", message });
     await assert.rejects(jobs.release("a", { id: "one" }), { code: "unsupported", field: "store", message });

@@ -1,6 +1,7 @@
 """When waiters poll a shared store. The tests read the sleeps that a waiter asks for, which no load prolongs."""
 
 import asyncio
+import sys
 import time
 from itertools import pairwise
 from pathlib import Path
@@ -11,6 +12,8 @@ from lease_stores import create
 
 from ratelimit import Concurrency
 from ratelimit._waiting.tasks import TaskWaiter
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="NOT RUN: the file store needs Linux")
 
 
 class Sleep(NamedTuple):
