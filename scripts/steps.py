@@ -257,7 +257,7 @@ REST = {
         + unittest("tests/docs", "test_demo.py"),
         "build-native",
     ),
-    "test-model": Step(unittest("tests/reference"), needs="cc"),
+    "test-model": Step(unittest("tests/reference")),
     "test-scripts": Step(
         unittest("scripts") + unittest("benches") + unittest("tests/recovery"), "build-venv", "cargo cc node"
     ),
