@@ -52,6 +52,18 @@ def test_a_test_case_runs_with_its_set_up_and_can_fail(decorate, is_active, base
 
 
 @each_decorator
+def test_a_decorated_base_class_mixes_with_an_async_one(decorate, is_active):
+    @decorate
+    class Base(unittest.TestCase): ...
+
+    class Case(Base, unittest.IsolatedAsyncioTestCase):
+        async def test_async(self):
+            assert is_active()
+
+    assert Case("test_async").run().wasSuccessful()
+
+
+@each_decorator
 def test_a_plain_class_keeps_its_tests_and_leaves_its_base_alone(decorate, is_active):
     class Base:
         def test_inherited(self):

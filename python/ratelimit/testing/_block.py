@@ -38,6 +38,9 @@ class Block(AbstractContextManager[None], ContextDecorator):
         if issubclass(tests, TestCase):
             # Each runs one test with its `setUp` and `tearDown`.
             names = ["run", "debug"]
+            for name in names:
+                if name not in vars(tests):
+                    setattr(tests, name, calling_super(tests, name))
         else:
             names = [name for name in dir(tests) if name.startswith(("test", "Test"))]
         for name in names:
@@ -61,3 +64,12 @@ class Block(AbstractContextManager[None], ContextDecorator):
                 return await function(*args, **options)
 
         return call_async if inspect.iscoroutinefunction(function) else call
+
+
+def calling_super(tests: type[Any], name: str) -> Callable[..., Any]:
+    """Returns a method that calls the inherited one. A subclass with a second base class may inherit another."""
+
+    def method(self: Any, *args: Any, **options: Any) -> Any:
+        return getattr(super(tests, self), name)(*args, **options)
+
+    return method

@@ -41,7 +41,7 @@ class Charge:
     is_served = False
     """Whether the work that it paid for has run, which rules out a rollback."""
     origin: object = None
-    """The `origin` of its request."""
+    """Identifies the inner request of a batch that it belongs to. None for the client's own request."""
     error_status: int | None = None
     """The error status that came back through the limit. Code outside the limit may still change it."""
     lease: Lease | None = None

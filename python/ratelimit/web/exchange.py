@@ -151,6 +151,7 @@ class Exchange(Charges):
         An inner request finds the exchange of the outer one in its copy of the scope or environ.
         """
         # The request refers to the exchange, so a strong reference would leave both to the garbage collector.
+        # Python returns the same weak reference for as long as one is held, so origins can be compared with `is`.
         try:
             reference = weakref.ref(request)
         except TypeError:

@@ -1,11 +1,14 @@
 """A response that the application sends to many clients keeps its headers, and each client gets its own items."""
 
+import pickle
 from concurrent.futures import ThreadPoolExecutor
 from threading import Barrier
 
 import flask
 import pytest
-from django.http import HttpResponse
+from django.http import HttpResponse, StreamingHttpResponse
+from django.template.response import SimpleTemplateResponse
+from django.test import RequestFactory
 from django.urls import path
 from fastapi import FastAPI, Response
 from interfaces import call, django_site
@@ -64,3 +67,46 @@ def test_threads_that_hold_one_response_get_their_own_items(kind):
     urls = [path("", lambda request: meet(view(request)))]
     with django_site("wsgi", urls, MIDDLEWARE=[]) as site, ThreadPoolExecutor(3) as pool:
         list(pool.map(assert_own_items, [site if kind == "django" else app] * 3, (1, 2, 3)))
+
+
+def test_a_flask_cache_that_stores_our_headers_does_not_collect_them():
+    app = flask.Flask("app")
+    cache = [pickle.dumps(flask.Response(headers={"RateLimit": UPSTREAM}))]
+    app.get("/")(limit_with_costs().flask(lambda: pickle.loads(cache[-1])))
+
+    @app.after_request
+    def store(response):
+        cache.append(pickle.dumps(response))
+        return response
+
+    for client in (1, 2, 3):
+        assert_own_items(app, client, [UPSTREAM])
+
+
+def test_the_hook_of_a_flask_view_can_change_the_response_that_the_view_holds():
+    app = flask.Flask("app")
+
+    @app.get("/")
+    @limit_with_costs().flask
+    def view():
+        response = flask.Response()
+
+        @flask.after_this_request
+        def set_cookie(given):
+            response.set_cookie("seen", "1")
+            return given
+
+        return response
+
+    assert {"set-cookie", "ratelimit"} <= dict(call(app, peer="192.0.2.1").headers).keys()
+
+
+def test_django_does_not_copy_a_response_that_has_work_left():
+    class WithCleanUp(HttpResponse):
+        def __del__(self): ...
+
+    view = limit_with_costs().django(lambda _, response: response)
+    with django_site("wsgi", []):
+        for response in (StreamingHttpResponse(), SimpleTemplateResponse("page.html"), WithCleanUp()):
+            assert view(RequestFactory().get("/"), response) is response
+            assert "ratelimit" in response

@@ -28,7 +28,7 @@ from ..routes import NO_ROUTE, Route
 from ._inner_requests import join_exchange
 from ._leases import release_after_view, release_with
 from ._ninja_order import watch_order
-from ._responses import response_of, with_headers
+from ._responses import response_of, with_limit_headers
 from ._results import Results, clear_suspicion, is_suspect, results_of, suspect, warn_of_helper
 from ._routes import (
     Role,
@@ -329,7 +329,7 @@ async def handle_request(
             if exchange.may_refund or exchange.replaced:
                 await exchange.refund(response.status_code, can_wait)
             if limit_headers := as_text(exchange.finalize()):
-                response = with_headers(response, exchange.merge(limit_headers, response.items()))
+                response = with_limit_headers(exchange, limit_headers, response)
         if exchange.leases and not is_nested and checked.surrounds_view():
             await release_after_view(request, response, can_wait)
         return response
@@ -344,6 +344,7 @@ async def handle_request(
             if exchange.due:
                 await exchange.flush(can_wait)
             exchange.stop_flushing()
+            # A decorated function that returns no response gives up its role, and a later limit sends the headers.
             exchange.has_returned = exchange.has_sender
             # A test has called the view directly, so nobody will close the request.
             if exchange.leases and decorated and getattr(request, "resolver_match", None) is None:

@@ -1,25 +1,32 @@
-"""Builds the responses of denials, and adds headers to a response without changing the application's object."""
+"""Builds the responses of denials, and adds headers to those of views."""
 
-from collections.abc import Iterable
 from typing import Any
 
 from django.http import HttpResponse, HttpResponseBase
 from django.http.response import ResponseHeaders
 
-from ..exchange import Denial
+from .._reuse import Headers, can_copy, copy_of, own_headers, remember_own_headers
+from ..exchange import Denial, Exchange
 
 
-def with_headers(response: Any, headers: Iterable[tuple[str, str]]) -> Any:
-    """Returns a copy that has these headers, because the application may send its response to other clients too."""
-    # `copy.copy` rejects a template response that is not rendered yet.
-    copied = object.__new__(type(response))
-    vars(copied).update(vars(response), headers=ResponseHeaders(dict(headers)))
-    return copied
+def with_limit_headers(exchange: Exchange, limit_headers: Headers, response: Any) -> Any:
+    """Returns the response with the headers. It is a copy if the application could send it to other clients too."""
+    own = own_headers(response, response.items())
+    headers = ResponseHeaders(dict(exchange.merge(limit_headers, own)))
+    # A stream and an unrendered template serve one request, and their callbacks and clean-ups refer to the original.
+    is_reusable = not getattr(response, "streaming", False) and getattr(response, "is_rendered", True)
+    if is_reusable and can_copy(response):
+        response = copy_of(response, headers)
+    else:
+        response.headers = headers
+    remember_own_headers(response, own)
+    return response
 
 
 def response_of(denial: Denial) -> Any:
     if isinstance(denial.custom, HttpResponseBase):
         custom = denial.custom_response()
-        return with_headers(custom, custom.items())
+        # The application may reuse its response, where our `Retry-After` would then pass for its own.
+        return copy_of(custom, ResponseHeaders(custom.headers))
     denial = denial.with_custom_body()
     return HttpResponse(denial.body, status=denial.status, content_type=denial.content_type)

@@ -1,5 +1,6 @@
 """Limits for Flask applications, blueprints and individual views."""
 
+import copy
 import functools
 import math
 import weakref
@@ -27,7 +28,7 @@ from ..limit import RateLimit
 from ..routes import Route, handler_of, undecorated
 from ._leases import LEASES, hold_during_final_stream, hold_during_stream
 from ._order import check_order, checked_apps, layers, wrappers
-from ._responses import add_headers, note_status_of, with_headers
+from ._responses import add_headers, note_status_of
 from ._routes import add_command, describe_hook, marks_of, route_of
 
 OWNER = "ratelimit.flask_app"
@@ -373,8 +374,9 @@ def response_of(denial: Denial, was_raised: bool = False) -> Response:
             custom = current_app.ensure_sync(handler)(LimitedRequest(denial))
     if not (callable(custom) or isinstance(custom, (str, bytes, dict, list, tuple, Iterator))):
         return default_response(denial.with_custom_body())
-    original = current_app.make_response(cast(Any, custom))
-    response = with_headers(original, original.headers)
+    # A copy, because the application may reuse its response, where our `Retry-After` would then pass for its own.
+    response = copy.copy(current_app.make_response(cast(Any, custom)))
+    response.headers = response.headers.copy()
     has_status = isinstance(custom, tuple) and isinstance(custom[1], (int, str))
     if response.status_code == 200 and not has_status:
         response.status_code = denial.status

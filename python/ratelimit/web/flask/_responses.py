@@ -1,11 +1,12 @@
 """The hooks that see a view's response before the application's `after_request` functions do."""
 
-from collections.abc import Iterable
+import functools
 
-from flask import Response
+from flask import Response, after_this_request
 
 from .._charges import Charge, note_status
 from .._function import run
+from .._reuse import Headers, can_copy, copy_of, own_headers, remember_own_headers
 from ..exchange import Exchange, as_text
 
 
@@ -21,17 +22,21 @@ def add_headers(exchange: Exchange, response: Response) -> Response:
         run(exchange.refund(response.status_code, False))
     limit_headers = as_text(exchange.finalize())
     exchange.stop_flushing()
-    if not limit_headers:
-        return response
-    return with_headers(response, exchange.merge(limit_headers, response.headers))
+    if limit_headers:
+        # This puts the copy after the view's own hooks, which may refer to the response that the view has created.
+        after_this_request(functools.partial(with_limit_headers, exchange, limit_headers))
+    return response
 
 
-def with_headers(response: Response, headers: Iterable[tuple[str, str]]) -> Response:
-    """Returns a copy that has these headers, because the application may send its response to other clients too."""
-    # `copy.copy` would slow each request measurably.
-    copied = object.__new__(type(response))
-    # The original stays alive, because the application may tie a clean-up to it, such as that of a temporary file.
-    vars(copied).update(vars(response), headers=type(response.headers)(), _ratelimit_original=response)
-    for name, value in headers:
-        copied.headers.add(name, value)
-    return copied
+def with_limit_headers(exchange: Exchange, limit_headers: Headers, response: Response) -> Response:
+    """Returns the response with the headers. It is a copy if the application could send it to other clients too."""
+    own = own_headers(response, response.headers)
+    # A stream serves one request, and a clean-up, such as that of a temporary file, may be tied to the original.
+    if not response.is_streamed and can_copy(response):
+        response = copy_of(response, type(response.headers)())
+    else:
+        response.headers.clear()
+    for name, value in exchange.merge(limit_headers, own):
+        response.headers.add(name, value)
+    remember_own_headers(response, own)
+    return response
