@@ -16,6 +16,8 @@ import redis_server
 from deadlines import LONG_MS, keyword_defaults
 from redis import Redis as Client
 
+from ratelimit.web.group import Limits, groups
+
 HERE = Path(__file__).parent
 HAS_ALL_REQUIREMENTS = find_spec("rest_framework") is not None
 PATIENCE_S = 60
@@ -135,3 +137,12 @@ def postgres() -> Iterator[object]:
 
     with running("fsync=off") as server:
         yield server
+
+
+@pytest.fixture(autouse=True)
+def forget_new_groups() -> Iterator[None]:
+    """Until a test's `Limits` is collected, a later `clear_limits` would open it, although its store is gone."""
+    earlier = set(groups)
+    yield
+    # Django's group is a subclass, which lives as long as the process, whichever test imports it first.
+    groups.difference_update([group for group in groups if group not in earlier and type(group) is Limits])
