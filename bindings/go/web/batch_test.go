@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"ratelimit/web"
-	"strings"
 	"testing"
 )
 
@@ -16,10 +15,6 @@ func record(handler http.Handler, r *http.Request) *httptest.ResponseRecorder {
 
 func post(handler http.Handler) *httptest.ResponseRecorder {
 	return record(handler, httptest.NewRequest("POST", "/", nil))
-}
-
-func withStatus(status int) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
 }
 
 // batch passes its request to each item, and responds with 200.
@@ -56,32 +51,32 @@ func TestABatchPaysForTheItemsThatHaveRun(t *testing.T) {
 	}
 }
 
-func TestALimitAfterAnotherHasItsOwnRefundsAndHeaders(t *testing.T) {
-	site, sites := limited(t, "99/day", web.Options{Key: ada, Names: []string{"site"}})
-	logins, _ := limited(t, "1/day", web.Options{Key: ada, Names: []string{"login"}, RefundIf: isOK})
-	for _, status := range []int{200, 200, 401} {
-		expect(t, post(after(site, logins.Handler(withStatus(status)))).Code, status)
-	}
-	denial := post(after(site, logins.Handler(hello)))
-	expect(t, denial.Code, 429)
-	expect(t, denial.Header().Get("Retry-After"), "86400")
-	expect(t, strings.Count(denial.Header().Get("RateLimit"), "login"), 1)
-	expect(t, sites.Remaining("ada"), uint32(96))
+func TestABatchAfterALimitDoesNotGrowTheHeaders(t *testing.T) {
+	site, _ := limited(t, "99/day", web.Options{Key: ada, Names: []string{"site"}})
+	items, _ := limited(t, "999/day", web.Options{Key: ada})
+	response := post(after(site, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		for i := 0; i < 300; i++ {
+			items.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).ServeHTTP(w, r)
+		}
+	})))
+	expect(t, len(response.Header().Get("RateLimit")) < 100, true)
 }
 
-func TestALimitAfterAnotherRefundsOnlyAStatusThatItHasSeen(t *testing.T) {
+func TestALimitAfterAnotherDoesNotRefundBeforeTheHandlerHasRun(t *testing.T) {
 	site, _ := limited(t, "99/day", web.Options{Key: ada, Names: []string{"site"}})
 	logins, limiter := limited(t, "9/day", web.Options{Key: ada, RefundIf: isOK})
 	post(after(site, after(logins, batch())))
 	expect(t, limiter.Remaining("ada"), uint32(8))
 }
 
-func TestAnErrorThatOuterCodeReplacesIsRefundedOnlyIfItQualifiesToo(t *testing.T) {
-	for status, remaining := range map[int]uint32{200: 9, 303: 9, 400: 8, 401: 8, 503: 9} {
-		site, _ := limited(t, "99/day", web.Options{Key: ada, Names: []string{"site"}})
-		isFree := func(status int) bool { return status == 200 || status == 503 }
-		logins, limiter := limited(t, "9/day", web.Options{Key: ada, RefundIf: isFree})
-		post(site.Handler(batch(logins.Handler(withStatus(status)))))
-		expect(t, []any{status, limiter.Remaining("ada")}, []any{status, remaining})
-	}
+// Handlers assert the type of their router's writer, such as gin.ResponseWriter.
+func TestAnInnerLimitPassesOnTheApplicationsWriter(t *testing.T) {
+	site, _ := limited(t, "99/day", web.Options{Key: ada, Names: []string{"site"}})
+	logins, _ := limited(t, "9/day", web.Options{Key: ada, RefundIf: isOK})
+	isRecorder := false
+	login := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, isRecorder = w.(*httptest.ResponseRecorder)
+	})
+	post(site.Handler(batch(logins.Handler(login))))
+	expect(t, isRecorder, true)
 }

@@ -3,9 +3,7 @@ package web
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"ratelimit"
-	"sync/atomic"
 )
 
 // charge is one limit's decision, with what is needed to refund it.
@@ -17,14 +15,7 @@ type charge struct {
 	// shown is the decision as the headers report it.
 	shown      ratelimit.Decision
 	isRefunded bool
-	// written is the status that the handler of an inner limit has written, or 0. The final status can differ.
-	written atomic.Int32
 }
-
-// finish and hijack make a charge the observer of its own handler.
-func (c *charge) finish(_ http.Header, status int) { c.written.CompareAndSwap(0, int32(status)) }
-
-func (c *charge) hijack() {}
 
 // rollBack releases the permits because an inner limit denied the request, and shows them as remaining.
 func (c *charge) rollBack(ctx context.Context, decision ratelimit.Decision) error {
@@ -65,14 +56,9 @@ func (c *charge) recoverRefund() {
 	}
 }
 
-// deservesRefund returns whether RefundIf accepts the final status, and false if it panics. If outer code has replaced
-// the handler's error status, RefundIf must accept that too, or wrong passwords could be free.
+// deservesRefund returns whether RefundIf accepts the status, and false if it panics.
 func (c *charge) deservesRefund(status int) bool {
 	defer c.recoverRefund()
-	written := int(c.written.Load())
-	if written >= http.StatusBadRequest && written != status && !c.limit.options.RefundIf(written) {
-		return false
-	}
 	return c.limit.options.RefundIf(status)
 }
 

@@ -9,33 +9,13 @@ import (
 	"sync"
 )
 
-// history has what all limits have decided about one request, and about those that share its context, as in a batch.
-type history struct {
-	// The mutex guards the exchanges too. A handler can keep running after its response was sent, as under
-	// http.TimeoutHandler.
-	mutex     sync.Mutex
-	all       []*charge
-	hasDenial bool
-}
-
-// hasAllowed returns whether a limit has already allowed the request.
-func (h *history) hasAllowed(l *Limit) bool {
-	for _, charge := range h.all {
-		if charge.limit == l && charge.decision.Allowed() {
-			return true
-		}
-	}
-	return false
-}
-
-// exchange collects the decisions for one response. The outermost middleware creates it, and the inner ones find it in
+// exchange collects the decisions for one request. The outermost middleware creates it, and the inner ones find it in
 // the request's context.
 type exchange struct {
-	*history
-	// followsAnother is true if the request had an earlier exchange.
-	followsAnother bool
 	// request is cancelled when the client disconnects, and can have a deadline of the server.
-	request   context.Context
+	request context.Context
+	// A handler can keep running after its response was sent, as under http.TimeoutHandler.
+	mutex     sync.Mutex
 	limits    []ratelimit.AttachedLimit
 	charges   []*charge
 	innermost *Limit
@@ -62,21 +42,6 @@ func withExchange(outer context.Context, e *exchange) context.Context {
 	return context.WithValue(outer, exchangeKey{}, e)
 }
 
-// joinExchange returns the exchange of an outer limit, or else a new one. An exchange that has applied its headers and
-// refunds cannot be joined.
-func joinExchange(request context.Context) (e *exchange, isInner bool) {
-	earlier, hasEarlier := request.Value(exchangeKey{}).(*exchange)
-	if !hasEarlier {
-		return &exchange{history: &history{}, request: request}, false
-	}
-	earlier.mutex.Lock()
-	defer earlier.mutex.Unlock()
-	if earlier.stage == handling {
-		return earlier, true
-	}
-	return &exchange{history: earlier.history, followsAnother: true, request: request}, false
-}
-
 // Decisions returns the decisions of the middleware around a handler, outermost first, also in a dry run. A limit that
 // did not check the request has no entry: the request was skipped, cost 0, or had no key.
 func Decisions(r *http.Request) []ratelimit.Decision {
@@ -87,7 +52,7 @@ func Decisions(r *http.Request) []ratelimit.Decision {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
 	var decisions []ratelimit.Decision
-	for _, charge := range e.all {
+	for _, charge := range e.charges {
 		decisions = append(decisions, charge.decision)
 	}
 	return decisions
@@ -98,10 +63,9 @@ func (e *exchange) add(l *Limit, decided *charge) {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
 	if decided != nil {
-		for _, outer := range e.all {
+		for _, outer := range e.charges {
 			warnOfSharedCounter(outer, decided)
 		}
-		e.all = append(e.all, decided)
 		e.charges = append(e.charges, decided)
 	}
 	// A dry run is absent from the headers, so it takes no name there.
@@ -119,14 +83,23 @@ func (e *exchange) add(l *Limit, decided *charge) {
 	e.innermost = l
 }
 
+// hasAllowed returns whether a limit has already allowed the request.
+func (e *exchange) hasAllowed(l *Limit) bool {
+	for _, charge := range e.charges {
+		if charge.limit == l && charge.decision.Allowed() {
+			return true
+		}
+	}
+	return false
+}
+
 // deny rolls back the permits of the outer limits, and returns the denial response. Nothing is rolled back if l has
 // allowed the request before, as for an earlier item of a batch, because that work has run.
 func (e *exchange) deny(l *Limit, header http.Header, accept []string) ratelimit.Response {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
-	e.hasDenial = true
 	hasWorked := e.hasAllowed(l)
-	for _, charge := range e.all {
+	for _, charge := range e.charges {
 		if !hasWorked && !charge.limit.options.NoRollBack {
 			charge.refundIf(func(int) bool { return true }, 0, charge.rollBack)
 		}
@@ -173,7 +146,7 @@ func (e *exchange) applyLateStatus(status int) {
 	e.stage = finished
 	// RefundIf has seen 200 already, and never sees a denial. The request's context says nothing here: a timeout
 	// middleware cancels it as it returns.
-	if status != http.StatusOK && !e.hasDenial {
+	if status != http.StatusOK && e.denial == nil {
 		for _, charge := range e.charges {
 			charge.revokeRefund(status)
 		}
@@ -187,9 +160,9 @@ func (e *exchange) applyResponse(header http.Header, status int) {
 		return
 	}
 	for _, charge := range e.charges {
-		if charge.limit.options.RefundIf != nil {
+		if test := charge.limit.options.RefundIf; test != nil {
 			if status, hasResponse := e.response(status); hasResponse {
-				charge.refundIf(charge.deservesRefund, status, charge.key.RefundContext)
+				charge.refundIf(test, status, charge.key.RefundContext)
 			}
 		}
 	}
@@ -201,8 +174,7 @@ func (e *exchange) response(status int) (int, bool) {
 	err := e.request.Err()
 	if status == 0 {
 		// A handler that aborts because its context is done writes nothing, which would look like a success.
-		// Neither does an adapter that calls one limit after another, and the real handler last.
-		return http.StatusOK, err == nil && !e.followsAnother
+		return http.StatusOK, err == nil
 	}
 	return status, !errors.Is(err, context.Canceled)
 }

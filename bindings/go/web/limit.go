@@ -46,8 +46,8 @@ type Options struct {
 	// a status that only a successful login has. If it panics, there is a warning and no refund. There is no
 	// refund either if the handler panics, or if the client disconnects before the response.
 	//
-	// Inside another limit, it gets the status that the outermost limit sees. If code between them has replaced a status
-	// of 400 or above, as a batch does, it must accept both.
+	// Inside another limit, it gets the status that the outermost limit sees, even if code between them has replaced the
+	// handler's status, as a batch does.
 	//
 	// A handler that returns without writing counts as 200. If outer code then writes a status that RefundIf rejects
 	// to the handler's ResponseWriter, as Echo does for an error, the refunded permits are charged again. Such a late
@@ -152,17 +152,14 @@ func (l *Limit) Handler(next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		e, isInner := joinExchange(r.Context())
+		e, isInner := r.Context().Value(exchangeKey{}).(*exchange)
 		if !isInner {
+			e = &exchange{request: r.Context()}
 			r = r.WithContext(withExchange(r.Context(), e))
 			watchEcho(w, e)
-			w = wrap(&writer{ResponseWriter: w, observer: e})
+			w = wrap(&writer{ResponseWriter: w, exchange: e})
 		}
-		decided := &charge{}
-		if l.decide(w, r, e, decided) {
-			if isInner && l.options.RefundIf != nil {
-				w = wrap(&writer{ResponseWriter: w, observer: decided})
-			}
+		if l.decide(w, r, e) {
 			next.ServeHTTP(w, r)
 		}
 		if !isInner {
@@ -172,9 +169,8 @@ func (l *Limit) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// decide returns whether the request may pass. If not, it sends the response. If it checks the limit, it fills in
-// decided.
-func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange, decided *charge) (passes bool) {
+// decide returns whether the request may pass. If not, it sends the response.
+func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange) (passes bool) {
 	if l.options.DryRun {
 		defer func() {
 			if cause := recover(); cause != nil {
@@ -227,8 +223,7 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange, deci
 	if err != nil {
 		panic(err)
 	}
-	*decided = charge{limit: l, limiter: limiter, key: key, decision: decision, shown: decision}
-	e.add(l, decided)
+	e.add(l, &charge{limit: l, limiter: limiter, key: key, decision: decision, shown: decision})
 	if decision.Allowed() {
 		return true
 	}
@@ -238,7 +233,7 @@ func (l *Limit) decide(w http.ResponseWriter, r *http.Request, e *exchange, deci
 	}
 	response := e.deny(l, w.Header(), r.Header.Values("Accept"))
 	if l.options.OnDenied != nil {
-		own := &writer{ResponseWriter: w, observer: e, pending: response.Status}
+		own := &writer{ResponseWriter: w, exchange: e, pending: response.Status}
 		l.options.OnDenied(wrap(own), r, decision)
 		own.begin()
 	} else {

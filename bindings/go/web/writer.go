@@ -7,18 +7,10 @@ import (
 	"net/http"
 )
 
-// observer is told of a response before anything is sent.
-type observer interface {
-	// finish is called before each write. The first call has the response's status, and can add headers.
-	finish(header http.Header, status int)
-	// hijack is called when the handler has taken over the connection.
-	hijack()
-}
-
-// writer reports a response to its observer, so that an exchange can add the rate limit headers before the first byte.
+// writer adds the rate limit headers to a response before its first byte.
 type writer struct {
 	http.ResponseWriter
-	observer observer
+	exchange *exchange
 	// pending is the status to send in place of 200 if none is set. It is 0 if there is nothing to send.
 	pending int
 }
@@ -28,7 +20,7 @@ func (w *writer) begin() {
 	if w.pending != 0 {
 		w.WriteHeader(w.pending)
 	} else {
-		w.observer.finish(w.Header(), http.StatusOK)
+		w.exchange.finish(w.Header(), http.StatusOK)
 	}
 }
 
@@ -36,7 +28,7 @@ func (w *writer) WriteHeader(status int) {
 	// An informational response such as 103 Early Hints is followed by the final one.
 	if status >= http.StatusOK || status == http.StatusSwitchingProtocols {
 		w.pending = 0
-		w.observer.finish(w.Header(), status)
+		w.exchange.finish(w.Header(), status)
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
@@ -64,7 +56,7 @@ func (w http1) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	connection, buffered, err := w.ResponseWriter.(http.Hijacker).Hijack()
 	if err == nil {
 		w.pending = 0
-		w.observer.hijack()
+		w.exchange.hijack()
 	}
 	return connection, buffered, err
 }
