@@ -7,13 +7,12 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.stream.Stream;
 import ratelimit.AttachedLimit;
 import ratelimit.Decision;
 import ratelimit.LimitedResponse;
 
 /**
- * Collects the decisions for one response. The outermost filter creates it, and the inner ones add to it.
+ * Collects the decisions for one request. The outermost filter creates it, and the inner ones add to it.
  *
  * <p>No synchronized method may wait for a store: before Java 24, that pins a virtual thread to its carrier.
  */
@@ -25,30 +24,9 @@ final class Exchange {
             List.of("x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset");
 
     private final List<Charge> charges = new ArrayList<>();
-    /** The charges of the request's earlier exchanges, which are settled. */
-    private final List<Charge> earlier;
 
     private LimitedResponse denial;
     private boolean hasWrittenHeaders;
-    private volatile boolean isSettled;
-
-    Exchange(List<Charge> earlier) {
-        this.earlier = earlier;
-    }
-
-    /** Returns whether the headers and refunds have been applied, so that a further filter must apply its own. */
-    boolean isSettled() {
-        return isSettled;
-    }
-
-    /** Returns an exchange for a filter that gets the request after this one is settled. */
-    synchronized Exchange next() {
-        return new Exchange(allCharges().toList());
-    }
-
-    private Stream<Charge> allCharges() {
-        return Stream.concat(earlier.stream(), charges.stream());
-    }
 
     /** Records a limit that did not check the request. */
     void add(RateLimitFilter filter) {
@@ -69,7 +47,7 @@ final class Exchange {
      * error page of a denial. A filter that skipped the request does run again, because the path has changed.
      */
     synchronized boolean reopen(RateLimitFilter filter, DispatcherType type) {
-        boolean hasDecided = allCharges().anyMatch(charge -> charge.filter == filter && charge.decision != null);
+        boolean hasDecided = charges.stream().anyMatch(charge -> charge.filter == filter && charge.decision != null);
         if (hasDecided || type == DispatcherType.ERROR && denial != null) {
             return false;
         }
@@ -78,7 +56,7 @@ final class Exchange {
     }
 
     synchronized List<Decision> decisions() {
-        return allCharges().map(charge -> charge.decision).filter(Objects::nonNull).toList();
+        return charges.stream().map(charge -> charge.decision).filter(Objects::nonNull).toList();
     }
 
     /** Notes the status with which the chain behind an inner filter has returned. */
@@ -91,7 +69,7 @@ final class Exchange {
     }
 
     private synchronized boolean hasAllowed(RateLimitFilter filter) {
-        return allCharges().anyMatch(charge -> charge.filter == filter && charge.isAllowed());
+        return charges.stream().anyMatch(charge -> charge.filter == filter && charge.isAllowed());
     }
 
     /**
@@ -126,7 +104,6 @@ final class Exchange {
 
     /** Applies each filter's refundIf to the handler's response. */
     void settle(HttpServletResponse response, boolean holdsMonitor) {
-        isSettled = true;
         for (Charge charge : closeHeld()) {
             charge.filter.refund(charge, response, holdsMonitor);
         }

@@ -83,16 +83,12 @@ public final class RateLimitFilter implements Filter {
             return;
         }
         if (!(http.getAttribute(Exchange.NAME) instanceof Exchange outer)) {
-            filterOutermost(http, httpResponse, chain, new Exchange(List.of()));
+            filterOutermost(http, httpResponse, chain);
             return;
         }
         DispatcherType type = request.getDispatcherType();
-        // An include cannot set a status, and an error page has that of the servlet before it.
-        boolean hasOwnStatus = type != DispatcherType.INCLUDE && type != DispatcherType.ERROR;
         if (type != DispatcherType.REQUEST && !outer.reopen(this, type)) {
             chain.doFilter(request, response);
-        } else if (outer.isSettled() && hasOwnStatus) {
-            filterOutermost(http, httpResponse, chain, outer.next());
         } else if (passes(http, httpResponse, outer)) {
             chain.doFilter(request, response);
             if (options.refundIf != null && !request.isAsyncStarted()) {
@@ -102,9 +98,9 @@ public final class RateLimitFilter implements Filter {
     }
 
     /** Limits a request, and applies the headers and refunds of this filter and of those inside it. */
-    private void filterOutermost(
-            HttpServletRequest request, HttpServletResponse response, FilterChain chain, Exchange exchange)
+    private void filterOutermost(HttpServletRequest request, HttpServletResponse response, FilterChain chain)
             throws IOException, ServletException {
+        Exchange exchange = new Exchange();
         request.setAttribute(Exchange.NAME, exchange);
         HeadersResponse wrapped = new HeadersResponse(response, exchange);
         if (passes(request, wrapped, exchange)) {

@@ -1,12 +1,10 @@
 package ratelimit.web;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import jakarta.servlet.Filter;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.http.HttpServletResponse;
-import java.net.http.HttpHeaders;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
@@ -51,16 +49,27 @@ class ComposedFiltersTest extends WithTomcat {
     }
 
     @Test
-    void aFilterAfterAnotherHasItsOwnRefundsAndHeaders() throws Exception {
+    void aLongBatchWithoutAnOuterLimitFitsTheHeaders() throws Exception {
+        Filter items = RateLimitFilter.builder(limiter("999/day")).build();
         serve((request, response, chain) -> {
-            site.doFilter(request, response, NOTHING);
-            logins.doFilter(request, response, chain);
+            for (int i = 0; i < 300; i++) {
+                items.doFilter(request, response, NOTHING);
+            }
         });
-        expect(List.of(200, 200, 200), "POST", "/");
+        expect(List.of(200), "POST", "/");
+    }
+
+    @Test
+    void aFilterAfterAnotherDoesNotRefundBeforeTheServletHasRun() throws Exception {
+        Filter interceptor = (request, response, chain) -> {
+            site.doFilter(request, response, NOTHING);
+            logins.doFilter(request, response, NOTHING);
+            if (!response.isCommitted()) {
+                chain.doFilter(request, response);
+            }
+        };
+        serve(interceptor);
         expect(List.of(401, 401, 429), "POST", "/?401");
-        HttpHeaders denial = ask("POST", "/").headers();
-        assertEquals(List.of("86400"), denial.allValues("retry-after"));
-        assertTrue(denial.firstValue("ratelimit").orElseThrow().contains("login"));
     }
 
     @Test
