@@ -21,8 +21,8 @@ const MAX_COMPARED: u8 = 32;
 /// The proxies in front of the server. "Proxies" in the manual (`docs/guides/proxies.md`) has each platform's setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TrustedProxies {
-    /// The number of proxies, `0 ..= 255`. With 1, the peer is a proxy and the last address it appended is the
-    /// client's.
+    /// The number of addresses that the proxies append, `0 ..= 255`. With 1, the last address is the client's. One
+    /// load balancer can append two.
     Hops(u64),
     /// The proxies' addresses or CIDR networks: `10.0.0.0/8`, `2001:db8::/32`, `192.0.2.7`.
     Networks(Vec<String>),
