@@ -14,6 +14,7 @@ from tools import ROOT
 BLOCK = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 RECIPE_PAGES = ("docs/guides/recipes.md", "docs/guides/proxies.md")
 QUICK_START = ROOT / "docs/quickstart/python.md"
+KEY_LINE = re.compile(r"^client_ip = .*\n", re.MULTILINE)
 LIMIT_LINE = re.compile(r"^app\.add_middleware\(RateLimitMiddleware, limit=.*\n", re.MULTILINE)
 
 
@@ -36,6 +37,11 @@ def pasted(recipe: str, first_line: int = 0) -> str:
     before, after = LIMIT_LINE.split(application)
     if "by_ip(" not in recipe:
         before += configuration()
+    elif "Limits(" not in recipe:  # Only a key, which replaces that of the first recipe.
+        first_recipe = BLOCK.findall((ROOT / RECIPE_PAGES[0]).read_text("utf-8"))[0]
+        imports, limit = KEY_LINE.split(first_recipe)
+        before += imports
+        after = limit + after
     padding = "\n" * (first_line - 2 - before.count("\n"))
     return f"\n{before}{padding}{recipe}{after}"
 

@@ -49,12 +49,19 @@ const CONFIGURATION = WITH_STORE.replace(LIMIT_LINE, "");
 /** The quick start's limit of 5 requests a minute, which needs its configuration. */
 export const [SITE_LIMIT] = LIMIT_LINE.exec(WITH_STORE);
 
+function withConfiguration(code) {
+  if (!code.includes("byIp(")) return CONFIGURATION + code;
+  if (code.includes("rateLimit")) return code;
+  // Only a key, which replaces that of the first recipe.
+  return changed(recipeOf("Multiple processes"), /^const clientIp = .*\n/m, code);
+}
+
 /**
  * Returns a recipe below the quick start's configuration, unless it has its own. Without a `store`, it counts in
  * `memory://`, under new names.
  */
 export function configured(code, store) {
-  const program = behindProxy(code.includes("byIp(") ? code : CONFIGURATION + code);
+  const program = behindProxy(withConfiguration(code));
   if (!program.includes(REDIS)) return program;
   if (store !== undefined) return program.replace(REDIS, store);
   return program.replace(REDIS, "memory://").replace(/name: "(?=[a-z])/g, `name: "${randomUUID()}.`);
