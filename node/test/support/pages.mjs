@@ -21,6 +21,8 @@ export function programOf(blocks) {
 
 function kindOf(name, code) {
   if (name === "docs/guides/migrating-javascript.md") return "migration";
+  // Its blocks continue the quick start, and so import nothing.
+  if (name === "docs/guides/proxies.md") return "web";
   if (code.includes('"cloudflare:workers"')) return "worker";
   if (/"\$app\/|"h3"/.test(code)) return "framework";
   return /"ratelimit-rs\/(?!wasm|concurrency|prometheus|opentelemetry)/.test(code) ? "web" : "plain";
