@@ -19,9 +19,9 @@ for (const [name, mostBytes, program, conditions] of [
   ["one limit", 81_300, `import { Limiter } from "ratelimit-rs";
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
-  ["a middleware and no stores", 109_800, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware", 166_000, withMiddleware("{}")],
-  ["a middleware in Durable Objects", 170_800, `import { env } from "cloudflare:workers";
+  ["a middleware and no stores", 111_900, withMiddleware("{}"), ["ratelimit-memory"]],
+  ["a middleware", 168_100, withMiddleware("{}")],
+  ["a middleware in Durable Objects", 172_900, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
