@@ -24,7 +24,8 @@ UNITS = {
 # The upper quartile of a row's rounds may be this multiple of the lower one.
 MAX_SPREAD = 1.25
 MIN_ROUNDS = 5
-ATTEMPTS = 5
+# Even an idle virtual machine changes its speed for seconds at a time, and a table needs all of its rows.
+ATTEMPTS = 15
 
 # The label and our algorithm of a line in the README, and its row in the page. Rust's is not our best case against
 # governor.

@@ -87,9 +87,9 @@ class Rows(unittest.TestCase):
         self.assertEqual(program.asked, ["", "a\tpeer\nc\tpeer", "a\tpeer"])
 
     def test_a_row_that_stays_noisy_fails_by_name(self) -> None:
-        noisy = [rounds("good", FLAT) + rounds("bad", NOISY)] * 4
+        noisy = [rounds("good", FLAT) + rounds("bad", NOISY)] * 14
         self.assertEqual(len(Program(*noisy, rounds("bad", FLAT)).lines()), 2)
-        with self.assertRaisesRegex(page.NoisyError, r'^after 5 attempts, [^;]* "bad" beside peer differ by 26%\.'):
+        with self.assertRaisesRegex(page.NoisyError, r'^after 15 attempts, [^;]* "bad" beside peer differ by 26%\.'):
             Program(*noisy, rounds("bad", NOISY), rounds("bad", FLAT)).lines()
 
 
