@@ -3,57 +3,37 @@
 import sys
 from pathlib import Path
 
-from page import figures
+from matplotlib import pyplot
 
-# The label of a bar, and its row in the page. They have the rows of the README's table, and for each subject the
-# fastest other library that was measured.
-BARS = [
-    ("Python: sliding window", "memory", "Python, sliding window", "limits, moving window"),
-    ("Python: sliding window", "memory", "Python, sliding window", "floodgate-rs, fixed window"),
-    ("Python: fixed window", "memory", "Python", "limits"),
-    ("Python: fixed window", "memory", "Python", "floodgate-rs"),
-    ("Node.js: sliding window", "memory", "Node.js, sliding window", "rolling-rate-limiter"),
-    ("Node.js: sliding window", "memory", "Node.js, sliding window", "fast-ratelimit, fixed window"),
-    ("Node.js: fixed window", "memory", "Node.js", "rate-limiter-flexible"),
-    ("Node.js: fixed window", "memory", "Node.js", "fast-ratelimit"),
-    ("Node.js: reused key strings", "memory", "Node.js, reused key strings", "fast-ratelimit"),
-    ("Rust: token bucket", "memory", "Rust, token bucket", "governor"),
-    ("Rust: fixed window", "memory", "Rust", "governor, tuned"),
-    ("Rust: one key", "memory", "Rust, token bucket, one key", "governor without a key"),
-    ("Go: check", "memory", "Go", "x/time/rate"),
-    ("FastAPI: whole request", "requests", "FastAPI", "slowapi"),
-    ("Express: whole request", "requests", "Express", "express-rate-limit"),
-    ("Fastify: whole request", "requests", "Fastify", "@fastify/rate-limit"),
-    ("axum: whole request", "requests", "axum", "tower_governor"),
-    ("Worker: whole request", "edge", "Hono, whole request", "hono-rate-limiter"),
-    ("Worker: cold start", "edge", "Hono, cold start", "hono-rate-limiter"),
-    ("Redis: server CPU", "redis", "fixed window", "rate-limiter-flexible"),
-    ("PostgreSQL: 64 in flight", "postgres", "5,000 keys", "rate-limiter-flexible"),
-    ("PostgreSQL: sequential", "postgres", "5,000 keys, sequential", "rate-limiter-flexible"),
-]
+from page import HEADLINES, figures
+
 # There is no background. These can be read on white and on black.
 TEXT, FASTER, SLOWER = "#747d88", "#2f81f7", "#d9771e"
+# A phone shows this width at almost its full size.
+SIZE_INCHES = 4.2, 4.4
 
 
 def draw(text: str, picture: Path) -> None:
-    # The tests read BARS without matplotlib.
-    from matplotlib import pyplot
-
-    ratios = [figures(text, *row)[0] for _, *row in BARS]
-    values = list(map(float, ratios))
-    colors = dict.fromkeys(["text.color", "axes.labelcolor", "xtick.color", "ytick.color"], TEXT)
+    colors = dict.fromkeys(["text.color", "axes.labelcolor", "xtick.color"], TEXT)
     pyplot.style.use({**colors, "font.size": 11, "svg.hashsalt": "ratelimit"})
-    figure, axes = pyplot.subplots(figsize=(9.2, 6.8), layout="constrained")
-    bars = axes.barh(range(len(BARS)), values, 0.62, color=[FASTER if value <= 1 else SLOWER for value in values])
-    axes.set_yticks(range(len(BARS)), [label for label, *_ in BARS])
-    for bar, ratio, (*_, beside) in zip(bars, ratios, BARS, strict=True):
-        label = f"{ratio} \N{MULTIPLICATION SIGN} {beside}"
-        axes.text(1.01, bar.get_center()[1], label, va="center", transform=axes.get_yaxis_transform())
-    axes.axvline(1, color=TEXT, linestyle="--", linewidth=1)
-    axes.set_xlabel("Time beside the other (dashed). Lower is better.")
-    axes.invert_yaxis()
-    axes.tick_params(length=0)
-    axes.set_frame_on(False)
+    figure, axes = pyplot.subplots(figsize=SIZE_INCHES, layout="constrained")
+    for line, (label, part, what, beside) in enumerate(HEADLINES):
+        ratio = figures(text, part, what, beside)[0]
+        value = float(ratio)
+        # Bars start at 1, so that half the time and twice the time are equally long.
+        axes.barh(line, value - 1, height=0.32, left=1, color=FASTER if value <= 1 else SLOWER)
+        axes.vlines(1, line - 0.18, line + 0.24, color=TEXT, linewidth=1)
+        caption = f"{label}: {ratio} \N{MULTIPLICATION SIGN} {beside}"
+        axes.text(0, line - 0.32, caption, transform=axes.get_yaxis_transform(), in_layout=False)
+    axes.set_xscale("log")
+    axes.xaxis.set_major_formatter("{x:g}")
+    axes.minorticks_off()
+    axes.set_xlim(axes.dataLim.x0 / 1.1, max(10, axes.dataLim.x1) * 1.1)
+    axes.set_xlabel("Our time / theirs (log scale). Lower is better.")
+    axes.set_ylim(len(HEADLINES) - 0.6, -0.7)
+    axes.set_yticks([])
+    axes.spines[["left", "top", "right"]].set_visible(False)
+    axes.spines["bottom"].set_color(TEXT)
     figure.savefig(picture, transparent=True, metadata={"Date": None, "Creator": None})
 
 

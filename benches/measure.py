@@ -83,19 +83,27 @@ class Part:
 RUST = '"$RATELIMIT_BUILT/ratelimit-bench"'
 STORES = "node benches/javascript/stores.mjs"
 PARTS = {
+    "traffic": Part(
+        ["python benches/python/traffic.py", "node benches/javascript/traffic.mjs"],
+        "build-wheel build-npm-link",
+        "Python limits floodgate-rs Node.js rolling-rate-limiter fast-ratelimit",
+    ),
     "memory": Part(
         [
             "python benches/python/check.py",
             "node benches/javascript/check.mjs",
-            "node benches/javascript/sliding.mjs",
             f"{RUST} speed",
-            f"{RUST} sliding",
             f"{RUST} memory",
             'LD_LIBRARY_PATH="$RATELIMIT_PREFIX/lib" "$BENCH/check-go"',
             "python benches/start.py",
         ],
         "build-wheel build-npm-link build-go",
-        "Python limits floodgate-rs Node.js rate-limiter-flexible fast-ratelimit rolling-rate-limiter Rust governor Go",
+        "Python limits floodgate-rs Node.js rate-limiter-flexible fast-ratelimit Rust governor Go",
+    ),
+    "stress": Part(
+        ["python benches/python/sliding.py", "node benches/javascript/sliding.mjs", f"{RUST} sliding"],
+        "build-wheel build-npm-link",
+        "Python limits floodgate-rs Node.js rolling-rate-limiter fast-ratelimit Rust",
     ),
     "requests": Part(
         ["python benches/python/web.py", "node benches/javascript/web.mjs", f"taskset -c 1 {RUST} http"],
@@ -175,7 +183,10 @@ def main(arguments: list[str]) -> None:
         path = f"{VARIABLES['BIN']}:{recipes.environment()['PATH']}"
         os.environ.update(VARIABLES, PATH=path, PYTHONPATH=str(ROOT / "benches"))
         failed |= page.update(PAGE, [part for part in parts if part not in failed], measure)
-        page.write(ROOT / "README.md", "headlines", page.headlines(PAGE.read_text(encoding="utf-8")))
+        try:
+            page.write(ROOT / "README.md", "headlines", page.headlines(PAGE.read_text(encoding="utf-8")))
+        except ValueError as error:
+            failed["the README"] = str(error)
         if subprocess.run(["python3", ROOT / "benches/chart.py", PAGE, PAGE.with_suffix(".svg")]).returncode:
             failed["the chart"] = "see above"
     sys.exit("\n".join(f"FAILED, and left as it was: {part}: {reason}" for part, reason in failed.items()) or 0)

@@ -27,28 +27,16 @@ MIN_ROUNDS = 5
 # Even an idle virtual machine changes its speed for seconds at a time, and a table needs all of its rows.
 ATTEMPTS = 15
 
-# The label and our algorithm of a line in the README, and its row in the page. Rust's is not our best case against
-# governor.
+# The rows of the README's table and of the chart: a label, and the row in the page. Each is beside a well-known
+# library that does the same job. Rust's and Fastify's are not our best cases. The README names their workloads.
 HEADLINES = [
-    ("a check in memory, Python", "sliding window", "memory", "Python, sliding window", "limits, moving window"),
-    ("a check in memory, Python", "sliding window", "memory", "Python, sliding window", "floodgate-rs, fixed window"),
-    ("a check in memory, Python", "fixed window", "memory", "Python", "limits"),
-    ("a check in memory, Python", "fixed window", "memory", "Python", "floodgate-rs"),
-    ("a check in memory, Node.js", "sliding window", "memory", "Node.js, sliding window", "rolling-rate-limiter"),
-    (
-        "a check in memory, Node.js",
-        "sliding window",
-        "memory",
-        "Node.js, sliding window",
-        "fast-ratelimit, fixed window",
-    ),
-    ("a check in memory, Node.js", "fixed window", "memory", "Node.js", "rate-limiter-flexible"),
-    ("a check in memory, Node.js", "fixed window", "memory", "Node.js", "fast-ratelimit"),
-    ("a check in memory, Rust", "token bucket", "memory", "Rust, token bucket", "governor"),
-    ("a whole FastAPI request", "fixed window", "requests", "FastAPI", "slowapi"),
-    ("a whole Fastify request", "fixed window", "requests", "Fastify", "@fastify/rate-limit"),
-    ("a cold start of a Hono worker", "fixed window", "edge", "Hono, cold start", "hono-rate-limiter"),
-    ("a check in the Redis server", "fixed window", "redis", "fixed window", "rate-limiter-flexible"),
+    ("Python check", "traffic", "Python", "limits, moving window"),
+    ("Node.js check", "traffic", "Node.js", "rolling-rate-limiter"),
+    ("Rust token bucket", "memory", "Rust, token bucket", "governor"),
+    ("FastAPI request", "requests", "FastAPI", "slowapi"),
+    ("Fastify request", "requests", "Fastify", "@fastify/rate-limit"),
+    ("Redis server CPU", "redis", "fixed window", "rate-limiter-flexible"),
+    ("Worker cold start", "edge", "Hono, cold start", "hono-rate-limiter"),
 ]
 
 
@@ -149,14 +137,12 @@ def figures(text: str, part: str, what: str, beside: str) -> list[str]:
 
 def headlines(text: str) -> str:
     """Returns the README's table for a page, with the machines of the parts that it quotes."""
-    lines = [
-        "| time of | our algorithm | compared with | ratio (lower is better) | our time |",
-        "|---|---|---|--:|--:|",
-    ]
+    # A phone has no room for a fourth column.
+    lines = ["| our time | ratio | compared with |", "|---|--:|---|"]
     machines = []
-    for label, algorithm, part, what, beside in HEADLINES:
+    for label, part, what, beside in HEADLINES:
         quotient, ours, _ = figures(text, part, what, beside)
-        lines.append(f"| {label} | {algorithm} | {beside} | {quotient} | {ours} |")
+        lines.append(f"| {label}: {ours.replace(' ', '&nbsp;')} | {quotient} | {beside} |")
         caption = find(text, part)[0].strip().splitlines()[-1]
         machines.append(caption.partition(": ")[0])
     return "\n".join([*lines, "", f"Measured on {' and '.join(dict.fromkeys(machines))}."])

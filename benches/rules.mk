@@ -8,7 +8,9 @@ bench: ## Run all comparisons. Needs Linux and an idle machine
 bench-build: ## Only build what they need
 	@$(MEASURE) --build
 
+bench-traffic: ## A sliding window in memory, under the traffic of simulated clients
 bench-memory: ## A check in memory in each language, and start-up time
+bench-stress: ## A sliding window in memory whose logs are all long
 bench-requests: ## A whole request through middleware
 bench-stores: ## Latency and throughput of the file store, a cluster and Redis
 bench-redis: ## The Redis server's CPU time

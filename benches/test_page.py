@@ -7,7 +7,6 @@ import unittest
 from contextlib import redirect_stdout
 from pathlib import Path
 
-import chart
 import page
 
 HERE = Path(__file__).resolve().parent
@@ -116,11 +115,8 @@ class Page(unittest.TestCase):
 
     def test_the_chart_shows_the_ratios_of_the_page(self) -> None:
         picture = (HERE.parent / "docs/performance.svg").read_text(encoding="utf-8")
-        shown = re.findall(r"<!-- ([\d.]+) \N{MULTIPLICATION SIGN}", picture)
-        self.assertEqual(shown, [page.figures(PAGE, *row)[0] for _, *row in chart.BARS])
-
-    def test_the_chart_has_each_row_of_the_readme(self) -> None:
-        self.assertLessEqual({line[2:] for line in page.HEADLINES}, {bar[1:] for bar in chart.BARS})
+        shown = re.findall(r"<!-- .+: ([\d.]+) \N{MULTIPLICATION SIGN}", picture)
+        self.assertEqual(shown, [page.figures(PAGE, *row)[0] for _, *row in page.HEADLINES])
 
     def test_all_tables_come_from_one_machine(self) -> None:
         self.assertEqual(len(set(re.findall(r"(?m)^(\d+ cores of .*?): ", PAGE))), 1)

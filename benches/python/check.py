@@ -7,7 +7,6 @@ import time
 from collections import deque
 from collections.abc import Callable
 from datetime import timedelta
-from itertools import cycle
 from pathlib import Path
 from random import sample
 from statistics import mean
@@ -15,7 +14,7 @@ from typing import Any
 
 import ratelimit
 from floodgate import FixedMapping
-from limits import RateLimitItem, RateLimitItemPerHour, RateLimitItemPerSecond
+from limits import RateLimitItem, RateLimitItemPerHour
 from limits.storage import MemoryStorage
 from limits.strategies import FixedWindowRateLimiter, MovingWindowRateLimiter
 
@@ -23,8 +22,6 @@ from rounds import Side, compare, is_wanted, report
 
 MANY = 4_000_000_000
 KEYS = 10_000
-# How many grants each log of a sliding window holds.
-GRANTS = 50
 # Tables grow in steps, so the memory is averaged over several numbers of keys.
 FILLS = range(250_000, 500_000, 30_000)
 
@@ -50,46 +47,6 @@ def side(call: Callable[[str], object]) -> Side:
     def run() -> float:
         # New objects in random order, as a service gets them.
         seconds = seconds_per_call(call, [key_of(number) for number in sample(range(KEYS), KEYS)])
-        join_expiry_threads()
-        return seconds
-
-    return run
-
-
-def steady_side(call: Callable[[str], object], window_s: float = 0.1, passes: int = 25) -> Side:
-    """Calls each key GRANTS times in a window, so that its log stays full while grants keep expiring."""
-    # Creating new strings would take longer than a pass may.
-    keys = [key_of(number) for number in range(KEYS)]
-    orders = cycle([sample(keys, KEYS) for _ in range(8)])
-    next_pass = 0.0
-
-    def run_pass() -> float:
-        nonlocal next_pass
-        while time.monotonic() < next_pass:
-            pass
-        next_pass = time.monotonic() + window_s / GRANTS
-        return seconds_per_call(call, next(orders))
-
-    def run() -> float:
-        if time.monotonic() - next_pass > window_s / 10:
-            # The logs are new, or have drained during the other side's turn.
-            for _ in range(GRANTS):
-                run_pass()
-        seconds = mean(run_pass() for _ in range(passes))
-        join_expiry_threads()
-        return seconds
-
-    return run
-
-
-def denied_side(call: Callable[[str], object]) -> Side:
-    """Calls one key, which has used up its limit of GRANTS in as many different milliseconds."""
-    for _ in range(GRANTS):
-        call(key_of(0))
-        time.sleep(0.001)
-
-    def run() -> float:
-        seconds = seconds_per_call(call, [key_of(0) for _ in range(KEYS)])
         join_expiry_threads()
         return seconds
 
@@ -151,27 +108,10 @@ def grown(who: str) -> float:
     return mean(bytes_a_key)
 
 
-def compare_sliding_windows() -> None:
-    def allowed(beside: str, create: Callable[[], Side]) -> None:
-        compare("Python, sliding window", beside, 2, lambda: (steady_side(ours("sliding 5000/100ms")), create()))
-
-    def denied(beside: str, create: Callable[[], Side]) -> None:
-        what = "Python, sliding window, denied key"
-        compare(what, beside, 6, lambda: (denied_side(ours(f"sliding {GRANTS}/hour")), create()))
-
-    # For as many grants, `limits` needs a window in which our turn fits between two of its passes.
-    allowed("limits, moving window", lambda: steady_side(moving_window(RateLimitItemPerSecond(5000, 15)), 15, passes=1))
-    allowed("our fixed window", lambda: steady_side(ours()))
-    allowed("floodgate-rs, fixed window", lambda: steady_side(of_floodgate()))
-    denied("limits, moving window", lambda: denied_side(moving_window(RateLimitItemPerHour(GRANTS))))
-    denied("our fixed window", lambda: denied_side(ours(f"{GRANTS}/year")))
-
-
 def main() -> None:
     compare("Python", "limits", 6, lambda: (side(ours()), side(of_limits())))
     compare("Python", "floodgate-rs", 20, lambda: (side(ours()), side(of_floodgate())))
     compare("Python", "a plain dict", 10, lambda: (side(ours()), side(plain_dict())))
-    compare_sliding_windows()
     if is_wanted(*(row := ("Python, memory per key", "limits"))):
         sizes = (float(subprocess.check_output([sys.executable, __file__, who])) for who in ("ours", "limits"))
         report(*row, "B", *sizes)

@@ -1,12 +1,15 @@
-"""Elapsed time per check in Redis from 64 asyncio tasks or one thread, beside `limits`: `in_redis.py REDIS_URL`."""
+"""Time per check in Redis from 64 asyncio tasks or one thread, beside `limits`: `in_redis.py REDIS_URL`."""
 
 import asyncio
+import os
 import sys
 import time
 from collections.abc import Awaitable, Callable
+from functools import partial
 
 import limits
 import ratelimit
+import redis
 from limits.aio.storage import RedisStorage
 from limits.aio.strategies import FixedWindowRateLimiter
 
@@ -16,6 +19,9 @@ TASKS, CALLS, SEQUENTIAL_CALLS = 64, 2_000, 500
 LIMIT = "4000000000/hour"
 KEYS = [f"user:{number % 1000}" for number in range(CALLS)]
 LOOP = asyncio.new_event_loop()
+WITH_HEADERS = "limits, with header values"
+
+Clock = Callable[[], float]
 
 
 def side(call: Callable[[str], Awaitable[object]]) -> Side:
@@ -42,17 +48,17 @@ def sides(url: str) -> tuple[Side, Side]:
     return side(check), side(lambda key: theirs.hit(limit, key))
 
 
-def sequential_side(call: Callable[[str], object]) -> Side:
+def sequential_side(call: Callable[[str], object], clock: Clock) -> Side:
     def run() -> float:
-        start = time.perf_counter()
+        start = clock()
         for key in KEYS[:SEQUENTIAL_CALLS]:
             call(key)
-        return (time.perf_counter() - start) / SEQUENTIAL_CALLS
+        return (clock() - start) / SEQUENTIAL_CALLS
 
     return run
 
 
-def sequential_sides(url: str) -> tuple[Side, Side]:
+def sequential_sides(url: str, beside: str, clock: Clock) -> tuple[Side, Side]:
     ours = ratelimit.shared(LIMIT, name="sequential", store=url)
     ours.ready()
     theirs, limit = limits.strategies.FixedWindowRateLimiter(limits.storage.RedisStorage(url)), limits.parse(LIMIT)
@@ -60,9 +66,35 @@ def sequential_sides(url: str) -> tuple[Side, Side]:
     def check(key: str) -> None:
         assert not ours.check(key).degraded, "Redis did not decide"
 
-    return sequential_side(check), sequential_side(lambda key: theirs.hit(limit, key))
+    def hit(key: str) -> None:
+        theirs.hit(limit, key)
+        if beside == WITH_HEADERS:
+            theirs.get_window_stats(limit, key)
+
+    return sequential_side(check, clock), sequential_side(hit, clock)
+
+
+def pin_to_one_core(url: str) -> None:
+    """Pins the server and this process, so that no thread has to wake an idle core. New threads inherit it."""
+    core = min(os.sched_getaffinity(0))
+    server = redis.Redis.from_url(url).info("server")["process_id"]
+    for thread in [server, *os.listdir("/proc/self/task")]:
+        os.sched_setaffinity(int(thread), {core})
+
+
+def main(url: str) -> None:
+    def synchronous(what: str, beside: str, clock: Clock) -> None:
+        compare(what, beside, 8, partial(sequential_sides, url, beside, clock))
+
+    compare("Redis, Python, 64 in flight", "limits", 4, partial(sides, url))
+    synchronous("Redis, Python, synchronous", "limits", time.perf_counter)
+    synchronous("Redis, Python, synchronous", WITH_HEADERS, time.perf_counter)
+    # The process's clock includes our I/O thread.
+    synchronous("Redis, Python, synchronous, client CPU time", "limits", time.process_time)
+    synchronous("Redis, Python, synchronous, client CPU time", WITH_HEADERS, time.process_time)
+    pin_to_one_core(url)
+    synchronous("Redis, Python, synchronous, on one core", "limits", time.perf_counter)
 
 
 if __name__ == "__main__":
-    compare("Redis, Python, 64 in flight", "limits", 4, lambda: sides(sys.argv[1]))
-    compare("Redis, Python, synchronous", "limits", 4, lambda: sequential_sides(sys.argv[1]))
+    main(sys.argv[1])
