@@ -87,28 +87,28 @@ test("the bucket of a tenant follows its setting", async (context) => {
   assert.equal(await calls("bob"), 20);
 });
 
-async function findsTheRate(context, { rate, maxRate, jobs, tickMs }) {
+async function findsTheRate(context, { rate, maxRate, jobs, tickMs, burst = 5, minUsed = 0.8 }) {
   const [clock, latencyMs] = [new ManualClock(0), 50];
   context.after(setClock(clock));
-  const api = new Limiter(`bucket 5 + ${rate}/second`, { clock });
+  const api = new Limiter(`bucket ${burst} + ${rate * 60}/minute`, { clock });
   const replies = [];
   const send = () => {
     const response = new Response(null, { status: api.allow("client") ? 200 : 429 });
     return new Promise((resolve) => replies.push({ atMs: clock.nowMs + latencyMs, deliver: () => resolve(response) }));
   };
-  const edit = ["1, 100", `1, ${maxRate}`];
+  const edit = [", 100", `, ${maxRate}`];
   const client = new (await loadRecipe("pacing.md", "Adapt the rate to 429s", "AdaptiveClient", edit))();
   let done = 0;
   for (let job = 0; job < jobs; job++) client.call(send).then(() => (done += 1));
   while (done < jobs) {
-    assert.ok(clock.nowMs < 60_000);
+    assert.ok(clock.nowMs < (2 * 1000 * jobs) / rate);
     clock.advance(tickMs);
     while (replies[0]?.atMs <= clock.nowMs) replies.shift().deliver();
     await setImmediate();
   }
   const { denied } = api.stats();
   const [used, rejected] = [jobs / ((rate * clock.nowMs) / 1000), denied / (jobs + denied)];
-  assert.ok(used >= 0.8 && rejected < 0.05, `${used} used, ${rejected} rejected`);
+  assert.ok(used >= minUsed && rejected < 0.05, `${used} used, ${rejected} rejected`);
 }
 
 test("an adaptive client finds the rate of an API", (context) =>
@@ -116,6 +116,9 @@ test("an adaptive client finds the rate of an API", (context) =>
 
 test("an adaptive client does not flood a slow API", (context) =>
   findsTheRate(context, { rate: 5, maxRate: 12, jobs: 150, tickMs: 50 }));
+
+test("an adaptive client slows down below one call a second", (context) =>
+  findsTheRate(context, { rate: 0.75, maxRate: 2, jobs: 100, tickMs: 50, burst: 1, minUsed: 0.7 }));
 
 test("jobs keep their distance after a stall", async (context) => {
   const clock = new ManualClock(0);

@@ -82,10 +82,10 @@ def test_the_bucket_of_a_tenant_follows_its_setting() -> None:
         assert calls("cy") == 200
 
 
-@pytest.mark.parametrize(("rate", "max_rate", "jobs", "tick_ms"), [(40, 100, 500, 5), (5, 12, 150, 50)])
-def test_an_adaptive_client_finds_the_rate_of_an_api(rate: int, max_rate: int, jobs: int, tick_ms: int) -> None:
+def run_adaptive_client(burst: int, rate: float, max_rate: int, jobs: int, tick_ms: int) -> tuple[float, float]:
+    """Returns the share of the API's rate that was used, and the share of the calls that it rejected."""
     clock, latency_ms = ManualClock(0), 50
-    api = Limiter(f"bucket 5 + {rate}/second", clock=clock)
+    api = Limiter(f"bucket {burst} + {int(rate * 60)}/minute", clock=clock)
     replies: dict[int, asyncio.Event] = defaultdict(asyncio.Event)
 
     async def send() -> SimpleNamespace:
@@ -94,10 +94,10 @@ def test_an_adaptive_client_finds_the_rate_of_an_api(rate: int, max_rate: int, j
         return SimpleNamespace(status_code=status_code)
 
     async def run_jobs() -> None:
-        client = recipe("pacing.md", "Adapt the rate to 429s", ("1, 100", f"1, {max_rate}"))["AdaptiveClient"]()
+        client = recipe("pacing.md", "Adapt the rate to 429s", (", 100", f", {max_rate}"))["AdaptiveClient"]()
         done = asyncio.gather(*(client.call(send) for _ in range(jobs)))
         while not done.done():
-            assert clock.now_ms < 60_000
+            assert clock.now_ms < 2 * 1000 * jobs / rate
             clock.advance(tick_ms)
             replies[clock.now_ms].set()
             for _ in range(8):
@@ -106,8 +106,19 @@ def test_an_adaptive_client_finds_the_rate_of_an_api(rate: int, max_rate: int, j
 
     with use_clock(clock):
         asyncio.run(run_jobs())
-    used, rejected = jobs / (rate * clock.now_ms / 1000), api.stats().denied / (jobs + api.stats().denied)
+    return jobs / (rate * clock.now_ms / 1000), api.stats().denied / (jobs + api.stats().denied)
+
+
+@pytest.mark.parametrize(("rate", "max_rate", "jobs", "tick_ms"), [(40, 100, 500, 5), (5, 12, 150, 50)])
+def test_an_adaptive_client_finds_the_rate_of_an_api(rate: int, max_rate: int, jobs: int, tick_ms: int) -> None:
+    used, rejected = run_adaptive_client(5, rate, max_rate, jobs, tick_ms)
     assert used >= 0.8
+    assert rejected < 0.05
+
+
+def test_an_adaptive_client_slows_down_below_one_call_a_second() -> None:
+    used, rejected = run_adaptive_client(burst=1, rate=0.75, max_rate=2, jobs=100, tick_ms=50)
+    assert used >= 0.7
     assert rejected < 0.05
 
 
