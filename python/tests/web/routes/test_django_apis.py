@@ -15,7 +15,7 @@ from django.http import HttpResponse
 from django.urls import include, path
 from django.utils.decorators import method_decorator
 from django.views import View
-from ninja import NinjaAPI, Router
+from ninja import NinjaAPI, Router, pagination
 from ninja.decorators import decorate_view
 from ninja.pagination import paginate
 from ninja.testing import TestClient
@@ -269,6 +269,7 @@ def test_the_settings_can_name_a_default_throttle(tmp_path):
     assert subprocess.check_output([sys.executable, "-c", PROJECT], cwd=tmp_path, text=True) == "200 429 200\n"
 
 
+@pytest.mark.skipif(not hasattr(pagination, "AsyncPaginationBase"), reason="this Ninja paginates only sync operations")
 def test_an_async_operation_can_be_paginated():
     api = NinjaAPI(urls_namespace=str(uuid.uuid4()))
 
@@ -287,8 +288,23 @@ def test_ninja_reads_annotations_that_are_strings():
 
     @api.get("/{item}")
     @RateLimit("sliding 2/day").django
+    def read(request, item: "uuid.UUID"):
+        return item.version
+
+    with django_site("wsgi", [path("", api.urls)]) as app:
+        assert call(app, f"/{uuid.uuid4()}").body == b"4"
+
+
+def test_a_type_that_only_type_checkers_see_does_not_hide_the_other_annotations():
     def read(request: "OnlyForTypeCheckers", item: "uuid.UUID"):  # noqa: F821
         return item.version
+
+    api, limited = NinjaAPI(urls_namespace=str(uuid.uuid4())), RateLimit("sliding 2/day").django(read)
+    try:
+        Router().get("/{item}")(read)
+    except NameError:
+        pytest.skip("this Ninja rejects such a type without a limit too")
+    api.get("/{item}")(limited)
 
     with django_site("wsgi", [path("", api.urls)]) as app:
         assert call(app, f"/{uuid.uuid4()}").body == b"4"
