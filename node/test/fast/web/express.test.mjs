@@ -153,6 +153,23 @@ test("resetKey reaches the views, limiters and middleware that a function return
   expectWarnings(/^ignored_option: resetKey/);
 });
 
+test("resetKey warns and resolves if the client has left, so that request.ip is undefined", async () => {
+  await ours.rateLimit("sliding 1/day").resetKey(undefined);
+  expectWarnings(/^reset_failed: .*undefined.*reset\(request\)/);
+});
+
+test("a resetKey that fails rejects if it is awaited, and otherwise only warns", async () => {
+  const down = Object.assign(new Limiter("sliding 1/day"), { reset: () => Promise.reject(new Error("down")) });
+  for (const [given, key, error] of [[down, "ada", /down/], ["sliding 1/day", [undefined, "ada"], /undefined/]]) {
+    const limit = ours.rateLimit(given);
+    limit.resetKey(key);
+    // An unhandled rejection fails the test by now.
+    await new Promise(setImmediate);
+    expectWarnings(new RegExp(`^reset_failed: .*${error.source}`));
+    await assert.rejects(limit.resetKey(key), error);
+  }
+});
+
 test("wrong options of express-rate-limit are errors with their own names", () => {
   for (const [options, message] of [
     [{ max: -1 }, /^max is -1/], [{ windowMs: 0, limit: () => 1 }, /^windowMs is 0/], [{ statusCode: "429" }, /^statusCode is "429"/],
