@@ -157,3 +157,23 @@ fn charged_shares_stay_short_and_keep_every_permit_for_the_next_leader() {
         }
     }
 }
+
+#[test]
+fn shares_that_are_all_ahead_are_clamped_as_core_clamps_their_sum() {
+    const PRESENT_MS: u64 = 1_700_000_000_000;
+    for (seed, text) in (0..).zip(LIMITS) {
+        let (mut processes, mut random) = (Processes::new(&Policy::parse_stack(text).unwrap()), Random(seed));
+        let mut wrong_ms = PRESENT_MS + 365 * 86_400_000;
+        for call in 0..40 {
+            wrong_ms += random.below(400);
+            let _ = processes.decide(call % 3, wrong_ms, 1);
+        }
+        let table = &mut processes.counted.tables[0];
+        let (policies, row) = (&table.policies, table.rows.at_mut(0));
+        let mut expected = row.record(policies).to_vec();
+        policies.records.limit_times(&mut expected, PRESENT_MS).unwrap();
+        let (mut clamped, clamp) = row.clamped(policies, PRESENT_MS);
+        assert_eq!(clamp.to_ms, PRESENT_MS);
+        assert_eq!(clamped.sum(policies), super::sum::read(&policies.rules, &expected), "{text}");
+    }
+}
