@@ -210,3 +210,24 @@ test("100,000 aborted waiters free their memory", async () => {
   const bytes = Number((await run(process.execPath, flags, { cwd: import.meta.dirname })).stdout);
   assert.ok(bytes < 5_000_000, `${bytes} bytes are left`);
 });
+
+test("a promise of a store function that never settles does not make later checks keep memory", async () => {
+  // WebAssembly shows the memory of the Rust code exactly. The first check is still waiting at the end.
+  const program = `
+    import { shared } from "ratelimit-rs/wasm";
+    const store = (key) => (key.endsWith("lost") ? new Promise(() => {}) : Promise.resolve(1));
+    const limiter = shared("100/day", { name: "api", store, deadlineMs: 3_600_000 });
+    async function bytesAfter(checks) {
+      for (let check = 0; check < checks; check++) await limiter.check("ada");
+      gc();
+      return process.memoryUsage().external;
+    }
+    void limiter.check("lost");
+    const before = await bytesAfter(100);
+    console.log(String((await bytesAfter(20_000)) - before));
+    process.exit();
+  `;
+  const flags = ["--expose-gc", "--input-type=module", "--eval", program];
+  const { stdout } = await run(process.execPath, flags, { cwd: import.meta.dirname });
+  assert.ok(Number(stdout) < 200_000, `${stdout} bytes`);
+});

@@ -2,42 +2,44 @@
 
 use alloc::collections::VecDeque;
 
+/// A removed item leaves no gap, so one that stays for a long time does not make the queue grow.
 pub(super) struct Recent<T> {
-    first: u64,
-    items: VecDeque<Option<T>>,
+    next_number: u64,
+    /// Sorted by number. Most items are removed near an end, which moves few others.
+    items: VecDeque<(u64, T)>,
 }
 
 impl<T> Recent<T> {
     pub(super) fn add(&mut self, item: T) -> u64 {
-        self.items.push_back(Some(item));
-        self.first + self.items.len() as u64 - 1
+        let number = self.next_number;
+        self.next_number += 1;
+        self.items.push_back((number, item));
+        number
     }
 
     pub(super) fn get(&mut self, number: u64) -> Option<&mut T> {
-        self.place(number)?.as_mut()
+        let (_, item) = self.items.get_mut(self.index(number)?)?;
+        Some(item)
     }
 
     pub(super) fn remove(&mut self, number: u64) -> Option<T> {
-        let item = self.place(number)?.take();
-        while let Some(None) = self.items.front() {
-            self.items.pop_front();
-            self.first += 1;
-        }
-        item
+        let (_, item) = self.items.remove(self.index(number)?)?;
+        Some(item)
     }
 
     /// Removes the oldest item if it has expired.
     pub(super) fn remove_oldest(&mut self, has_ended: impl FnOnce(&T) -> bool) -> Option<T> {
-        has_ended(self.get(self.first)?).then(|| self.remove(self.first))?
+        let (number, item) = self.items.front()?;
+        if has_ended(item) { self.remove(*number) } else { None }
     }
 
-    fn place(&mut self, number: u64) -> Option<&mut Option<T>> {
-        self.items.get_mut(usize::try_from(number.checked_sub(self.first)?).ok()?)
+    fn index(&self, number: u64) -> Option<usize> {
+        self.items.binary_search_by_key(&number, |(number, _)| *number).ok()
     }
 }
 
 impl<T> Default for Recent<T> {
     fn default() -> Recent<T> {
-        Recent { first: 0, items: VecDeque::new() }
+        Recent { next_number: 0, items: VecDeque::new() }
     }
 }
