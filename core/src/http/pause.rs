@@ -16,13 +16,15 @@ const BLANKS: &[u8] = b" \t";
 /// header. The result is at most `max_pause_ms`, and at most 366 days, so it is a valid length for a block unless it is
 /// 0. Unreadable values are ignored, and the first of these rules that applies decides:
 ///
-/// 1. Status 403, 429, 503 or 529 with `retry-after-ms`, or with `Retry-After` in seconds or as a date: that long.
+/// 1. Status 403, 429, 503 or 529 with `retry-after-ms`, or with `Retry-After` in seconds or as a date: that long. A
+///    `Retry-After` from 10^9 on is in Unix seconds, and from 10^12 on in Unix milliseconds. Such a time is ignored unless it
+///    is in the future.
 /// 2. A response from a cache (`Age` above 0) that is not a 429: no pause.
 /// 3. An exhausted token bucket of OpenAI, Groq or Anthropic: a tenth of its reset, between 1 and 6 seconds, or the time
 ///    for one permit if that is longer. It is at most the reset.
 /// 4. An exhausted window in `RateLimit`, `RateLimit-*`, `X-RateLimit-*` or `X-Rate-Limit-*`: its reset. Unless the
-///    status is 403 or 429, a reset of up to one second is ignored. So is a window with a limit of 0 in a list of
-///    several, which is how Brave Search reports that there is no quota.
+///    status is 403 or 429, a reset of up to one second is ignored. A window with a limit of 0 or -1 has no quota,
+///    as at Brave Search and Tyk, and is ignored unless it is the only one in a 403 or 429.
 /// 5. Status 429: one second.
 ///
 /// Under rules 3 and 4, a 403 or 429 pauses for at least a second.
@@ -71,9 +73,15 @@ impl Response<'_> {
         if !matches!(self.status, 403 | 429 | 503 | 529) {
             return None;
         }
-        self.number("retry-after-ms", 1)
-            .or_else(|| self.number("retry-after", SECOND_MS))
-            .or_else(|| Some(self.date_ms("retry-after")?.saturating_sub(self.now_ms)))
+        if let Some(ms) = self.number("retry-after-ms", 1) {
+            return Some(ms);
+        }
+        match NumericTime::parse(self.values("retry-after").next()?) {
+            Some(NumericTime::FromNow { ms }) => Some(ms),
+            Some(NumericTime::Unix { at_ms }) if at_ms > self.now_ms => Some(at_ms - self.now_ms),
+            Some(NumericTime::Unix { .. }) => None,
+            None => Some(self.date_ms("retry-after")?.saturating_sub(self.now_ms)),
+        }
     }
 
     /// Returns how long to let a bucket refill, if it is exhausted. Waiting until it is full idles clients that could
@@ -105,10 +113,11 @@ impl Response<'_> {
             longest_ms = longest_ms.max(exhausted_ms(&mut parameters, &[b"a=", b"r="], &[b"w=", b"t="]));
         }
         for [limit, remaining, reset] in &WINDOWS {
-            let has_several = self.values(remaining).count() > 1;
+            // If a denial has one window, that is the exhausted one, whatever its limit.
+            let can_be_unlimited = !self.is_denial() || self.values(remaining).count() > 1;
             let mut limits = self.values(limit);
             for (remaining, reset) in self.values(remaining).zip(self.values(reset)) {
-                let is_unlimited = has_several && limits.next().is_some_and(is_zero);
+                let is_unlimited = can_be_unlimited && limits.next().is_some_and(means_no_quota);
                 if is_zero(remaining) && !is_unlimited {
                     longest_ms = longest_ms.max(self.reset_ms(reset));
                 }
@@ -123,13 +132,11 @@ impl Response<'_> {
         matches!(self.status, 403 | 429)
     }
 
-    /// Reads seconds from now, Unix seconds from 10^9, Unix milliseconds from 10^12, a timestamp, an HTTP date, or a
-    /// duration.
+    /// Reads a number, a timestamp, an HTTP date, or a duration.
     fn reset_ms(&self, text: &[u8]) -> Option<u64> {
-        let at_ms = match scaled(text, SECOND_MS) {
-            Some(ms @ ..1_000_000_000_000) => return Some(ms),
-            Some(ms @ ..1_000_000_000_000_000) => Some(ms),
-            Some(_) => scaled(text, 1),
+        let at_ms = match NumericTime::parse(text) {
+            Some(NumericTime::FromNow { ms }) => return Some(ms),
+            Some(NumericTime::Unix { at_ms }) => Some(at_ms),
             None => rfc_3339_ms(text).or_else(|| http_date_ms(text)),
         };
         at_ms.map(|at_ms| at_ms.saturating_sub(self.now_ms)).or_else(|| duration_ms(text))
@@ -149,6 +156,23 @@ impl Response<'_> {
 
     fn lines(&self, name: &str) -> impl Iterator<Item = &[u8]> {
         self.headers.iter().filter(|(own, _)| own.eq_ignore_ascii_case(name.as_bytes())).map(|(_, value)| *value)
+    }
+}
+
+/// A time in a header that is only a number. Servers disagree on its meaning, so its size decides.
+enum NumericTime {
+    FromNow { ms: u64 },
+    Unix { at_ms: u64 },
+}
+
+impl NumericTime {
+    /// Reads seconds from now, Unix seconds from 10^9, and Unix milliseconds from 10^12.
+    fn parse(text: &[u8]) -> Option<NumericTime> {
+        Some(match scaled(text, SECOND_MS)? {
+            ms @ ..1_000_000_000_000 => NumericTime::FromNow { ms },
+            at_ms @ ..1_000_000_000_000_000 => NumericTime::Unix { at_ms },
+            _ => NumericTime::Unix { at_ms: scaled(text, 1)? },
+        })
     }
 }
 
@@ -180,6 +204,10 @@ fn split_outside_quotes(text: &[u8], separator: u8) -> impl Iterator<Item = &[u8
         is_escaped = is_quoted && byte == b'\\' && !is_escaped;
         !is_quoted && byte == separator
     })
+}
+
+fn means_no_quota(limit: &[u8]) -> bool {
+    is_zero(limit) || limit == b"-1"
 }
 
 fn is_zero(text: &[u8]) -> bool {

@@ -39,7 +39,7 @@ def pause_ms(status, headers, now_ms, max_pause_ms, backoff_ms):
 
     asked = retry_after(lines, now_ms) if status in (403, 429, 503, 529) else []
     buckets = list(bucket_pauses(lines, now_ms))
-    rounded = [*draft_resets(lines), *window_resets(lines, now_ms)]
+    rounded = [*draft_resets(lines), *window_resets(lines, now_ms, is_denial=bool(floor))]
     windows = [ms for ms in rounded if floor or ms > 1000]
     if asked:
         pause = asked[0]
@@ -87,12 +87,25 @@ def date_ms(text):
     return max(0, int(start.timestamp()) + second) * 1000 if second <= 60 else None
 
 
+def unix_ms(text):
+    """Returns the time of a number that is too large to be a wait in seconds; None for anything else."""
+    ms = in_ms(text, 1000)
+    if ms is None or ms < 10**12:
+        return None
+    return ms if ms < 10**15 else in_ms(text, 1)
+
+
 def retry_after(lines, now_ms):
     """Returns the readable waits, the most precise first."""
     until_ms = date_ms(lines.get("retry-after", [""])[0])
+    number = values(lines, "retry-after")[0]
+    if (unix := unix_ms(number)) is None:
+        number_ms = in_ms(number, 1000)
+    else:
+        number_ms = unix - now_ms if unix > now_ms else None
     waits = [
         in_ms(values(lines, "retry-after-ms")[0], 1),
-        in_ms(values(lines, "retry-after")[0], 1000),
+        number_ms,
         None if until_ms is None else max(0, until_ms - now_ms),
     ]
     return [ms for ms in waits if ms is not None]
@@ -116,11 +129,9 @@ def reset_ms(text, now_ms):
     """Returns the time until a reset, in whichever form it is written; None if it is unreadable."""
     if re.fullmatch(f"(?:{TERM})+", text):
         return sum(in_ms(number, UNITS_MS[unit]) for number, unit in re.findall(TERM, text))
-    ms = in_ms(text, 1000)
-    if ms is not None and ms < 10**12:
-        return ms
-    if ms is not None:
-        at_ms = ms if ms < 10**15 else in_ms(text, 1)
+    if re.fullmatch(NUMBER, text):
+        if (at_ms := unix_ms(text)) is None:
+            return in_ms(text, 1000)
     elif (at_ms := rfc_3339_ms(text)) is None:
         at_ms = date_ms(text)
     return None if at_ms is None else max(0, at_ms - now_ms)
@@ -144,12 +155,15 @@ def draft_resets(lines):
             yield from (ms for ms in resets if ms is not None)
 
 
-def window_resets(lines, now_ms):
+def window_resets(lines, now_ms, is_denial):
     for pattern in WINDOWS:
         limits, remaining, resets = (
             values(lines, pattern.replace("*", part)) for part in ("limit", "remaining", "reset")
         )
-        unlimited = [index for index, limit in enumerate(limits) if is_zero(limit) and len(remaining) > 1]
+        unlimited = [index for index, limit in enumerate(limits) if is_zero(limit) or limit == "-1"]
+        # The denial must come from the only window there is.
+        if is_denial and len(remaining) == 1:
+            unlimited = []
         for index, (left, text) in enumerate(zip(remaining, resets, strict=False)):
             if index not in unlimited and is_zero(left) and (ms := reset_ms(text, now_ms)) is not None:
                 yield ms

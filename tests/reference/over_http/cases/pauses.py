@@ -17,6 +17,7 @@ def group(name, why, *rows, **options):
 
 def cases():
     yield from retry_after()
+    yield from unix_times()
     yield from dates()
     yield from quotas()
     yield from unlimited()
@@ -56,6 +57,32 @@ def retry_after():
         (429, 'RateLimit: "a";r=0;t=60', "Retry-After: 2", 2000),
         (429, 'RateLimit: "a";r=0;t=60', "Retry-After: 0", 0),
         (429, 'RateLimit: "a";r=0;t=60', "Retry-After: soon", 60_000),
+    )
+
+
+def unix_times():
+    def rows(status, pauses):
+        return ((status, f"Retry-After: {number}", ms) for number, ms in pauses.items())
+
+    why = "Retry-After is Unix seconds from 10^9, as at Moneybird, and Unix milliseconds from 10^12, as at Apple."
+    coming = {NOW_S + 30: 30_000, f"{NOW_S + 2}.5": 2500, NOW_S * 1000 + 30_000: 30_000, NOW_S * 1000 + 1: 1}
+    coming |= {10**9 - 1: HOUR, 10**12 - 1: HOUR}
+    yield from group("unix", why, *rows(429, coming), *rows(503, {NOW_S + 30: 30_000}), *rows(200, {NOW_S + 30: 0}))
+    past = [10**9, NOW_S - 1, NOW_S, 10**12, NOW_S * 1000]
+    yield from group(
+        "unix-past",
+        "A Unix time that is not in the future is ignored, so the later rules decide.",
+        *rows(429, dict.fromkeys(past, 4000)),
+        *rows(503, {NOW_S - 1: 0}),
+        (429, f"Retry-After: {NOW_S - 1}", 'RateLimit: "a";r=0;t=60', 60_000),
+        backoff_ms=4000,
+    )
+    yield from group(
+        "unix-server-clock",
+        "A Unix time counts from the response's Date.",
+        (429, f"Date: {NOW}", f"Retry-After: {NOW_S + 30}", 30_000),
+        (429, f"Date: {NOW}", f"Retry-After: {NOW_S * 1000 + 30_000}", 30_000),
+        now_ms=(NOW_S + 500) * 1000,
     )
 
 
@@ -170,6 +197,21 @@ def unlimited():
         (200, *windows(50, 49, 1, "X-Rate-Limit"), *windows(0, 0, 900, "X-Rate-Limit"), 0),
         backoff_ms=4000,
     )
+    yield from group(
+        "unlimited-alone",
+        "Unless the status is 403 or 429, a lone limit of 0 or -1 means no quota too, as at Tyk.",
+        (200, *windows(0, 0, NOW_S + 900), 0),
+        (200, *windows(-1, 0, NOW_S + 900), 0),
+        (404, *windows(-1, 0, 900, "RateLimit"), 0),
+        (503, *windows(0, 0, 900, "X-Rate-Limit"), 0),
+        (200, *windows(-1, 0, 900), *windows(60, 0, 20, "RateLimit"), 20_000),
+        (403, *windows(0, 0, 900), 900_000),
+        (429, *windows(-1, 0, 900), 900_000),
+        (200, *windows(1, 0, 900), 900_000),
+        (200, *windows(-10, 0, 900), 900_000),
+    )
+    why = "Among several windows, a limit of -1 is like one of 0."
+    yield from group("unlimited-negative", why, (429, *windows("50, -1", "0, 0", "20, 900"), 20_000))
     yield from group(
         "limited",
         "A window counts if it is the only one, or if its limit is not known to be 0.",
