@@ -198,3 +198,74 @@ def test_a_thread_whose_function_keeps_raising_is_replaced() -> None:
     assert asyncio.run(limiter.acheck("ada")).decided_by == "store"
     generation += 1
     assert [asyncio.run(limiter.acheck("ada")).decided_by for _ in range(4)][-1] == "store"
+
+
+TENANTS = """
+        import asyncio, threading, time, ratelimit
+        ratelimit._threads.Threads.idle_timeout_ms = 20
+
+        def count(name="ratelimit-store"):
+            return sum(thread.name == name for thread in threading.enumerate())
+
+        def wait_for_expiry():
+            while count() > 32:
+                time.sleep(0.005)
+            time.sleep(0.1)
+
+        def tenant(store):
+            limiter = ratelimit.shared("9/366d", name="api", store=store, deadline_ms=60_000)
+            assert asyncio.run(limiter.acheck("ada")).decided_by == "store"
+            return limiter
+"""
+
+
+def test_idle_threads_end_until_32_are_left_and_those_of_a_swap_store_stay(redis: Redis) -> None:
+    program = f"""
+        import redis
+        send = redis.Redis.from_url("{redis.url}").execute_command
+        swapping = tenant(ratelimit.swap_store(lambda key: None, lambda *_: True))
+        swap_threads = count("ratelimit-swap")
+        limiters = [tenant(store) for _ in range(33) for store in (lambda *_: 1, ratelimit.redis_through(send))]
+        wait_for_expiry()
+        print(count(), count("ratelimit-swap") == swap_threads > 0)
+        print(*{{asyncio.run(limiter.acheck("bob")).degraded for limiter in limiters}})
+    """
+    assert said(TENANTS + program).split() == ["32", "True", "False"]
+
+
+def test_a_call_is_not_lost_if_its_thread_ends_just_before_it_is_queued() -> None:
+    program = """
+        class SlowPool:
+            def __getattr__(self, name):
+                return getattr(pool, name)
+
+            def post(self, *arguments):
+                wait_for_expiry()
+                return pool.post(*arguments)
+
+        for _ in range(32):
+            ratelimit._threads.Threads(1).post(threading.Event().wait)
+        threads = ratelimit._threads.Threads(1)
+        pool, threads.pool = threads.pool, SlowPool()
+        print(asyncio.run(asyncio.wait_for(threads.run(lambda: "ran", is_cancellable=True), 60)))
+        ratelimit._threads.alive.clear()
+    """
+    assert said(TENANTS + program) == "ran\n"
+
+
+def test_a_light_load_stays_on_one_thread_across_idle_timeouts() -> None:
+    program = """
+        used = set()
+        limiter = tenant(lambda *_: used.add(threading.current_thread()) or 1)
+        # Waits until the spare thread sleeps too.
+        from interpreter import is_waiting
+        for turn in range(6):
+            time.sleep(0.03)
+            while sum(map(is_waiting, threading.enumerate())) < count():
+                time.sleep(0.001)
+            if turn == 0:
+                used.clear()
+            asyncio.run(limiter.acheck("ada"))
+        print(len(used))
+    """
+    assert said(TENANTS + program) == "1\n"
