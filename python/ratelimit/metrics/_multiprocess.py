@@ -63,6 +63,8 @@ class Publisher:
         self._gauges: set[Gauge] = set()
         self._lock = allocate_lock()
         self._has_started = self._has_failed = self._has_ended = False
+        self._is_idle_child = False
+        """Whether this process was forked and has decided nothing. It writes no files, which would outlive it."""
 
     def add(self, limiters: Mapping[str, Handle | Concurrency]) -> None:
         """Publishes a mapping from now on. If a name is in several mappings, the latest counts."""
@@ -112,6 +114,9 @@ class Publisher:
 
     def _in_child(self) -> None:
         self._lock.release()
+        self._is_idle_child = True
+        # Other threads may have made decisions since `_before_fork`, which are the parent's to publish.
+        self._published = {name: (limiter, limiter.stats()) for name, (limiter, _) in self._published.items()}
         self._start_thread()
 
     def _end(self) -> None:
@@ -124,6 +129,9 @@ class Publisher:
         if self._has_ended:
             return
         try:
+            if self._is_idle_child and not self._has_new_decisions():
+                return
+            self._is_idle_child = False
             self._write_counters()
             if with_gauges:
                 self._write_gauges()
@@ -134,12 +142,19 @@ class Publisher:
         else:
             self._has_failed = False
 
+    def _last_published(self, name: str, limiter: Handle | Concurrency) -> Stats:
+        if name in self._published and self._published[name][0] is limiter:
+            return self._published[name][1]
+        return Stats(0, 0, 0, 0)
+
+    def _has_new_decisions(self) -> bool:
+        limiters = list(self._limiters.items())
+        return any(limiter.stats() != self._last_published(name, limiter) for name, limiter in limiters)
+
     def _write_counters(self) -> None:
         for name, limiter in list(self._limiters.items()):
             stats = limiter.stats()
-            known, old = self._published.get(name, (None, stats))
-            if known is not limiter:
-                old = Stats(0, 0, 0, 0)
+            old = self._last_published(name, limiter)
             counters = [(self._decisions.labels(name, kind), kind) for kind in stats._fields]
             counters += [(self._degraded.labels(name, reason), reason) for reason in REASONS]
             for counter, field in counters:

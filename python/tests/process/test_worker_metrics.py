@@ -227,6 +227,41 @@ def test_a_scrape_skips_the_empty_file_of_a_worker_that_is_starting(directory: P
     assert said(program) == "7.0\n"
 
 
+@pytest.mark.parametrize("limiter", ["Limiter('5/day')", "shared('5/day', name='api', store='memory://')"])
+def test_only_a_child_that_makes_decisions_writes_files(limiter: str, directory: Path) -> None:
+    program = f"""
+        import os, sys, time
+        from ratelimit import Limiter, shared
+        from ratelimit.metrics import _multiprocess
+        from ratelimit.metrics.prometheus import register
+
+        def in_child(work):
+            if (child := os.fork()) == 0:
+                work()
+                time.sleep(0.1)
+                sys.exit()
+            os.wait()
+            return child
+
+        def worker():
+            api.check("bob")
+            in_child(int)
+
+        _multiprocess.INTERVAL_S = 0.01
+        api = {limiter}
+        # Runs after the publisher's hook, like another thread that makes a decision just then.
+        os.register_at_fork(before=lambda: api.check("ada"))
+        register(dict(api=api))
+        in_child(lambda: api.peek("ada"))
+        print(os.getpid(), in_child(worker))
+    """
+    done = run(program)
+    assert sorted(file.name for file in directory.iterdir()) == sorted(f"counter_{n}.db" for n in done.stdout.split())
+    assert "metrics cannot be written" not in done.stderr
+    families = MultiProcessCollector(None, str(directory)).collect()
+    assert sum(sample.value for family in families for sample in family.samples) == 4
+
+
 def test_a_directory_that_is_set_too_late_for_prometheus_client_is_ignored(tmp_path: Path) -> None:
     program = f"""
         import os, prometheus_client, ratelimit

@@ -13,7 +13,7 @@ use core::str::FromStr;
 use ratelimit_core::driver::{
     Backend, CallError, Limit, OnFailure, Settings, Supervisor, identity, store_only, without_password,
 };
-use ratelimit_core::{Clock, Error, Field, IncrementsError, Limiter, ManualClock, Policy, Records};
+use ratelimit_core::{Clock, Error, Field, IncrementsError, Limiter, ManualClock, Policy, Records, Stats};
 
 /// The state that is process-wide on other targets: the clock, and the open limits, sorted by identity.
 #[derive(Clone, Debug, Default)]
@@ -129,6 +129,10 @@ impl Stored {
 
     pub(crate) fn close(&self) {
         self.with(|supervisor| supervisor.close());
+    }
+
+    pub(crate) fn stats(&self) -> Stats {
+        self.with(|supervisor| supervisor.stats())
     }
 
     pub(crate) fn with<T>(&self, run: impl FnOnce(&Arc<Supervisor>) -> T) -> T {

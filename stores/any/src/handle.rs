@@ -160,7 +160,7 @@ impl Handle {
     pub fn stats(&self) -> Stats {
         match &self.0 {
             Kind::Memory(limiter) => limiter.stats(),
-            Kind::Stored(stored) => stored.with(|supervisor| supervisor.stats()),
+            Kind::Stored(stored) => stored.stats(),
         }
     }
 

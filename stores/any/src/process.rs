@@ -4,7 +4,7 @@ use crate::address::StoreUrl;
 use crate::handle::{Handle, Kind};
 use crate::source::{OpenRequest, Source};
 use ratelimit_core::driver::{Broken, CallError, InMemory, Supervisor};
-use ratelimit_core::{Clock, Policy};
+use ratelimit_core::{Clock, Policy, Stats};
 use ratelimit_shared::{PerProcess, Shared, uncancellable};
 use std::mem;
 use std::sync::Arc;
@@ -81,6 +81,15 @@ impl Stored {
         match &self.source {
             Some(source) if self.process != process_id() => run(&self.in_child.get(|| (self.reopen)(self, source))),
             _ => run(&self.supervisor),
+        }
+    }
+
+    /// Does not reopen the store after a fork, so that a child which only reports metrics opens nothing.
+    pub(crate) fn stats(&self) -> Stats {
+        let original = self.original.as_deref().unwrap_or(self);
+        match original.in_child.existing() {
+            Some(supervisor) => supervisor.stats(),
+            None => original.supervisor.stats(),
         }
     }
 

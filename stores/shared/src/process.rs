@@ -19,6 +19,14 @@ impl<T> PerProcess<T> {
         PerProcess { current: ArcSwapOption::const_empty() }
     }
 
+    /// Returns the value if this process has created it.
+    pub fn existing(&self) -> Option<Arc<T>> {
+        match &*self.current.load() {
+            Some(current) if current.0 == process_id() => Some(Arc::clone(&current.1)),
+            _ => None,
+        }
+    }
+
     pub fn get(&self, create: impl FnOnce() -> T) -> Arc<T> {
         let process = process_id();
         let current = self.current.load();
