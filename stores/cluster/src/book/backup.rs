@@ -131,12 +131,13 @@ impl Books {
         let table = self.tables.get_mut(limit)?;
         let row = table.rows.get_mut(key)?;
         let backup = row.needed_backup(&table.policies);
-        let kept = |keeper: NodeId| row.shares.iter().find(|(id, _)| *id == keeper)?.1.backup();
+        let kept = |keeper: NodeId| row.find(keeper)?.backup();
         let outdated: Vec<_> = keepers.iter().copied().filter(|keeper| kept(*keeper) != backup.as_ref()).collect();
         row.shares.iter_mut().filter(|(id, _)| !keepers.contains(id)).for_each(|(_, share)| share.set_backup(None));
         for keeper in &outdated {
             row.share(*keeper, &table.policies).set_backup(backup.clone());
         }
+        row.is_backed_up = backup.is_some();
         table.rows.note_backup(key, backup.as_ref());
         table.owners.extend(&outdated);
         Some((backup, outdated))
@@ -173,18 +174,12 @@ impl Books {
         }
     }
 
-    /// Counts the debt that only backups have, for the given keys.
-    pub(crate) fn restore<'a>(
-        &mut self,
-        limit: &Limit,
-        keys: impl IntoIterator<Item = &'a StoredKey>,
-        is_missing: impl Fn(NodeId) -> bool,
-    ) {
+    /// Finishes a key whose shares have come in a slice: counts the debt that only backups have, and adds up the row.
+    /// Otherwise the next sweep would add up all rows in one step.
+    pub(crate) fn complete(&mut self, limit: &Limit, key: &StoredKey, is_missing: impl Fn(NodeId) -> bool) {
         let Some(table) = self.tables.get_mut(limit) else { return };
-        for key in keys {
-            if let Some(row) = table.rows.get_mut(key) {
-                table.owners.extend(row.restore(&table.policies, &is_missing));
-            }
-        }
+        let Some(row) = table.rows.get_mut(key) else { return };
+        table.owners.extend(row.restore(&table.policies, is_missing));
+        row.add_up(&table.policies);
     }
 }

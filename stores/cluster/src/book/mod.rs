@@ -167,7 +167,9 @@ impl Books {
 
     /// Replaces the book of a process.
     pub(crate) fn replace(&mut self, owner: NodeId, book: &Book) {
-        self.retain(|id| id != owner);
+        for table in self.tables.values_mut().filter(|table| table.has_owner(owner)) {
+            table.retain(|id| id != owner);
+        }
         self.load(owner, book);
     }
 
@@ -193,7 +195,7 @@ impl Books {
     pub(crate) fn fill_gaps(&mut self, owner: NodeId, book: &Book) {
         for (limit, shares) in book {
             let Ok(table) = self.table(limit) else { continue };
-            let is_gap = |key| table.rows.get(key).is_none_or(|row| row.shares.iter().all(|(id, _)| *id != owner));
+            let is_gap = |key| table.rows.get(key).is_none_or(|row| row.find(owner).is_none());
             let gaps: Vec<_> = shares.iter().filter(|(key, _)| is_gap(key)).cloned().collect();
             table.load(owner, &gaps);
         }

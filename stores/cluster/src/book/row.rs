@@ -41,6 +41,7 @@ pub(crate) struct Request<'a> {
 /// The shares of a key, and their sum.
 #[derive(Debug, Default)]
 pub(crate) struct Row {
+    /// Sorted by process. A key with a long window has one for each worker that ever used it in that window.
     pub(crate) shares: Vec<(NodeId, Share)>,
     /// The sum of the shares, as a record for core. Empty if a share has changed since.
     record: Vec<u8>,
@@ -49,16 +50,27 @@ pub(crate) struct Row {
     found_full: [bool; 4],
     /// The time from which the row no longer affects any decision.
     ends_at_ms: u64,
+    /// What [`Row::has_backup`] returns, so that a check need not visit every share. Valid while `record` is.
+    pub(super) is_backed_up: bool,
 }
 
 impl Row {
-    /// Returns the share of a process.
+    /// Returns the share of a process, which gets an empty one if it has none.
     pub(crate) fn share(&mut self, owner: NodeId, policies: &Policies) -> &mut Share {
-        let at = self.shares.iter().position(|(id, _)| *id == owner).unwrap_or_else(|| {
-            self.shares.push((owner, Share::new(&policies.rules)));
-            self.shares.len() - 1
+        let at = self.position(owner).unwrap_or_else(|at| {
+            self.shares.insert(at, (owner, Share::new(&policies.rules)));
+            at
         });
         &mut self.shares[at].1
+    }
+
+    /// Returns the share of a process, if it has one.
+    pub(crate) fn find(&self, owner: NodeId) -> Option<&Share> {
+        self.position(owner).ok().map(|at| &self.shares[at].1)
+    }
+
+    fn position(&self, owner: NodeId) -> Result<usize, usize> {
+        self.shares.binary_search_by_key(&owner, |(id, _)| *id)
     }
 
     /// Notes that the shares have changed.
@@ -66,15 +78,16 @@ impl Row {
         self.record.clear();
     }
 
-    fn add_up(&mut self, policies: &Policies) {
+    pub(super) fn add_up(&mut self, policies: &Policies) {
         if self.record.is_empty() && !self.shares.is_empty() {
             self.record = sum(&policies.rules, &self.all());
             self.found_full = [false; 4];
+            self.is_backed_up = self.has_backup();
             self.ends_at_ms = policies.records.ends_at(&self.record).unwrap_or(0);
         }
     }
 
-    fn all(&self) -> Vec<&Share> {
+    pub(super) fn all(&self) -> Vec<&Share> {
         self.shares.iter().map(|(_, share)| share).collect()
     }
 
@@ -133,17 +146,17 @@ impl Row {
         if taken.is_some() || !is_check {
             self.ends_at_ms = policies.records.ends_at(&self.record).unwrap_or(0);
         }
-        let renews_backup = matches!(action, Action::Charge { .. } | Action::Block { .. }) || self.has_backup();
+        let renews_backup = matches!(action, Action::Charge { .. } | Action::Block { .. }) || self.is_backed_up;
         Ok(Done { taken, renews_backup, ..answer.into() })
     }
 
     /// Returns what a decision takes. The shares do not have it yet.
     fn change(&mut self, policies: &Policies, decision: &Decision) -> Change {
         let mut found_full = self.found_full;
-        let shares = self.all();
         let part = |((index, rule), found_full): ((usize, &Rule), &mut bool)| {
             let amount = rule.amount(decision.cost);
             let Rule::Bucket { refill, .. } = *rule else { return Part { amount, ..Part::default() } };
+            let shares = self.all();
             let missing = missing(&shares, index, refill, decision.at_ms);
             let (is_full, amount) = (missing == 0, amount.min(MAX_UNITS.saturating_sub(missing)));
             *found_full |= is_full;

@@ -102,7 +102,7 @@ impl Table {
     /// Refunds or releases permits, if the process has a share of the key.
     fn refund_or_release(&mut self, key: &StoredKey, request: Request<'_>) -> Result<Done, Error> {
         self.sweeps.full_until_ms = 0;
-        match self.rows.get_mut(key).filter(|row| row.shares.iter().any(|(id, _)| *id == request.owner)) {
+        match self.rows.get_mut(key).filter(|row| row.find(request.owner).is_some()) {
             Some(row) => row.decide(&self.policies, request, self.sweeps.began_ms),
             None => Ok(Outcome::Refunded(0, Change::default()).into()),
         }
@@ -141,7 +141,7 @@ impl Table {
     /// Returns the shares of a process that fit in a message.
     pub(crate) fn shares_of(&self, owner: NodeId, room: &mut SizeBudget) -> Vec<(StoredKey, Share)> {
         let shares = self.rows.iter().filter_map(|(key, row)| {
-            let (_, share) = row.shares.iter().find(|(id, _)| *id == owner)?;
+            let share = row.find(owner)?;
             let Some(left) = room.bytes.checked_sub(key.size() + share.size()) else {
                 room.left_out += 1;
                 return None;
@@ -160,10 +160,6 @@ impl Table {
             let row = self.rows.get_or_insert(key.clone());
             *row.share(owner, &self.policies) = share.clone();
             row.forget_sum();
-            // Otherwise the next sweep would add up all rows in one step.
-            if self.is_partial {
-                row.ends_at_ms(&self.policies);
-            }
         }
     }
 
@@ -200,6 +196,11 @@ impl Table {
     /// Returns the processes that may have a share of any key.
     pub(crate) fn owners(&self) -> impl Iterator<Item = NodeId> {
         self.owners.union(&self.sweeps.owners_left).copied()
+    }
+
+    /// Returns whether a process may have a share of any key.
+    pub(crate) fn has_owner(&self, id: NodeId) -> bool {
+        self.owners.contains(&id) || self.sweeps.owners_left.contains(&id)
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -5,6 +5,7 @@ use crate::node::NodeId;
 use foca::{Codec, Foca, Header, Identity, Message, NoCustomBroadcast, Notification, PostcardCodec, Runtime, Timer};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
+use std::collections::BTreeMap;
 use std::num::{NonZeroU8, NonZeroUsize};
 use std::time::Duration;
 
@@ -69,8 +70,8 @@ pub(crate) struct Members {
 struct Io {
     now_ms: u64,
     events: Vec<Event>,
-    /// With the time at which each is due.
-    timers: Vec<(u64, Timer<Member>)>,
+    /// By the time at which they are due. Each call asks for the first, and each exited member has one for ten minutes.
+    timers: BTreeMap<u64, Vec<Timer<Member>>>,
 }
 
 impl Runtime<Member> for &mut Io {
@@ -90,7 +91,8 @@ impl Runtime<Member> for &mut Io {
     }
 
     fn submit_after(&mut self, event: Timer<Member>, after: Duration) {
-        self.timers.push((self.now_ms + u64::try_from(after.as_millis()).unwrap_or(u64::MAX), event));
+        let due_ms = self.now_ms + u64::try_from(after.as_millis()).unwrap_or(u64::MAX);
+        self.timers.entry(due_ms).or_default().push(event);
     }
 }
 
@@ -129,21 +131,28 @@ impl Members {
 
     /// Postpones all timers, because this process was paused.
     pub(crate) fn delay(&mut self, pause_ms: u64) {
-        self.io.timers.iter_mut().for_each(|(at, _)| *at += pause_ms);
+        let timers = std::mem::take(&mut self.io.timers);
+        self.io.timers = timers.into_iter().map(|(due_ms, timers)| (due_ms + pause_ms, timers)).collect();
     }
 
     /// Returns when `tick` is due.
     pub(crate) fn wake_at_ms(&self) -> u64 {
-        self.io.timers.iter().map(|(at, _)| *at).min().unwrap_or(u64::MAX)
+        self.io.timers.first_key_value().map_or(u64::MAX, |(due_ms, _)| *due_ms)
     }
 
     /// Runs the timers that are due.
     pub(crate) fn tick(&mut self, now_ms: u64) -> Vec<Event> {
-        // Timers that are due together have an order of their own.
-        let mut due: Vec<_> = self.io.timers.extract_if(.., |(at, _)| *at <= now_ms).collect();
-        due.sort_by(|(a, one), (b, other)| a.cmp(b).then_with(|| one.cmp(other)));
-        let run = |(_, timer)| self.run(now_ms, |foca, io| foca.handle_timer(timer, io));
-        due.into_iter().flat_map(run).collect()
+        let later = self.io.timers.split_off(&(now_ms + 1));
+        let due = std::mem::replace(&mut self.io.timers, later);
+        let mut events = Vec::new();
+        for mut timers in due.into_values() {
+            // Timers that are due together have an order of their own.
+            timers.sort();
+            for timer in timers {
+                events.extend(self.run(now_ms, |foca, io| foca.handle_timer(timer, io)));
+            }
+        }
+        events
     }
 
     fn run(

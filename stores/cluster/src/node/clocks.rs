@@ -38,7 +38,7 @@ impl Node {
         if !is_own && let Some(reported_ms) = time_ms(self.peers.get(caller)) {
             return Some(reported_ms);
         }
-        let followers = self.peers.iter().filter(|(_, peer)| peer.has_joined).filter_map(|(_, peer)| time_ms(peer));
+        let followers = self.peers.members().filter(|(_, peer)| peer.has_joined).filter_map(|(_, peer)| time_ms(peer));
         followers.min_by_key(|ms| ms.abs_diff(unix_ms)).or(is_own.then_some(unix_ms))
     }
 

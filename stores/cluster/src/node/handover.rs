@@ -50,11 +50,18 @@ impl Node {
         }
     }
 
-    /// Returns whose books this process hands over, with their sessions. A partial book counts as older than a complete
-    /// one.
+    /// Returns whose books this process hands over, with their sessions.
     pub(super) fn passed_on(&self) -> impl Iterator<Item = (NodeId, Session)> {
-        let stored = self.peers.iter().map(|(id, peer)| (id, peer.session - Session::from(peer.is_partial)));
-        stored.filter(|(_, session)| (self.is_leaving || self.handover.is_some()) && *session > 0)
+        self.peers.ids().filter_map(|id| Some((id, self.passed_on_session(id)?)))
+    }
+
+    /// Returns the session of another process's book, if this process hands it over. A partial book counts as older
+    /// than a complete one.
+    pub(super) fn passed_on_session(&self, owner: NodeId) -> Option<Session> {
+        let peer = self.peers.find(owner)?;
+        let session = peer.session - Session::from(peer.is_partial);
+        let hands_over = self.is_leaving || self.handover.is_some();
+        (hands_over && session > 0).then_some(session)
     }
 
     /// Tells a process that all its slices have arrived. A leaving one may then exit.

@@ -9,8 +9,6 @@ const DEGRADED_MS: u64 = 600_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Peer {
-    /// Whether it is a member. A process that is looking for a leader waits for all members to respond.
-    pub(super) is_up: bool,
     /// Whether messages reach it.
     pub(super) is_open: bool,
     /// Whether it follows this process in `session`.
@@ -60,68 +58,103 @@ impl Peer {
 }
 
 /// The other processes.
+///
+/// Every exited member with a book is among them, and there can be thousands. So a call scans only `members`.
 #[derive(Debug, Default)]
-pub(super) struct Peers(BTreeMap<NodeId, Peer>);
+pub(super) struct Peers {
+    /// The processes that are up. The network layer delivers no message from any other. A process that is looking for
+    /// a leader waits for all of them to respond.
+    members: BTreeMap<NodeId, Peer>,
+    /// The processes that are down, or known only from a book that another one has handed over.
+    absent: BTreeMap<NodeId, Peer>,
+    /// The latest `lost_at_ms` in `absent`.
+    last_lost_ms: Option<u64>,
+}
 
 impl Peers {
-    /// Returns what is known of a process.
+    /// Returns what is known of a process. An unknown one is added as absent.
     pub(super) fn get(&mut self, id: NodeId) -> &mut Peer {
-        self.0.entry(id).or_default()
+        match self.members.get_mut(&id) {
+            Some(peer) => peer,
+            None => self.absent.entry(id).or_default(),
+        }
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
-        self.0.iter().map(|(id, peer)| (*id, peer))
+    pub(super) fn find(&self, id: NodeId) -> Option<&Peer> {
+        self.members.get(&id).or_else(|| self.absent.get(&id))
     }
 
+    /// Returns the processes that are up.
+    pub(super) fn members(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
+        self.members.iter().map(|(id, peer)| (*id, peer))
+    }
+
+    /// Returns all processes, also the absent ones.
+    pub(super) fn ids(&self) -> impl Iterator<Item = NodeId> {
+        self.absent.keys().chain(self.members.keys()).copied()
+    }
+
+    pub(super) fn is_up(&self, id: NodeId) -> bool {
+        self.members.contains_key(&id)
+    }
+
+    /// Makes a process that is not up a member.
     pub(super) fn set_up(&mut self, id: NodeId) {
-        let peer = self.get(id);
-        (peer.is_up, peer.lost_at_ms, peer.has_ended) = (true, None, false);
+        let peer = self.absent.remove(&id).unwrap_or_default();
+        self.members.insert(id, Peer { lost_at_ms: None, has_ended: false, ..peer });
+        self.last_lost_ms = self.absent.values().filter_map(|peer| peer.lost_at_ms).max();
     }
 
     pub(super) fn set_down(&mut self, id: NodeId, now_ms: u64) {
-        let peer = self.get(id);
-        if peer.is_up && !peer.is_leaving {
+        let Some(mut peer) = self.members.remove(&id) else { return };
+        if !peer.is_leaving {
             peer.lost_at_ms = Some(now_ms);
+            self.last_lost_ms = Some(now_ms);
         }
-        (peer.is_up, peer.is_open, peer.has_joined, peer.transfer) = (false, false, false, None);
+        self.absent.insert(id, Peer { is_open: false, has_joined: false, transfer: None, ..peer });
     }
 
     pub(super) fn set_ended(&mut self, id: NodeId) {
-        self.0.entry(id).and_modify(|peer| peer.has_ended = true);
+        if self.find(id).is_some() {
+            self.get(id).has_ended = true;
+        }
     }
 
     pub(super) fn has_left(&self, id: NodeId) -> bool {
-        self.0.get(&id).is_some_and(|peer| peer.is_leaving && !peer.is_up)
+        self.absent.get(&id).is_some_and(|peer| peer.is_leaving)
     }
 
     pub(super) fn is_expected(&self, id: NodeId, now_ms: u64) -> bool {
-        self.0.get(&id).is_some_and(|peer| (peer.is_up && !peer.is_leaving) || peer.is_lost(now_ms))
+        match self.members.get(&id) {
+            Some(peer) => !peer.is_leaving,
+            None => self.absent.get(&id).is_some_and(|peer| peer.is_lost(now_ms)),
+        }
     }
 
     /// Returns whether a process is down and not expected to bring its book back.
     pub(super) fn is_gone(&self, id: NodeId, now_ms: u64) -> bool {
-        self.0.get(&id).is_none_or(|peer| !peer.is_up && !peer.may_return(now_ms))
+        !self.is_up(id) && self.absent.get(&id).is_none_or(|peer| !peer.may_return(now_ms))
     }
 
     pub(super) fn is_open(&self, id: NodeId) -> bool {
-        self.0.get(&id).is_some_and(|peer| peer.is_open)
+        self.members.get(&id).is_some_and(|peer| peer.is_open)
     }
 
     pub(super) fn knows_quotas(&self, id: NodeId) -> bool {
-        self.0.get(&id).is_some_and(|peer| peer.knows_quotas)
+        self.find(id).is_some_and(|peer| peer.knows_quotas)
     }
 
     pub(super) fn knows_calendars(&self, id: NodeId) -> bool {
-        self.0.get(&id).is_some_and(|peer| peer.knows_calendars)
+        self.find(id).is_some_and(|peer| peer.knows_calendars)
     }
 
     pub(super) fn transfers(&mut self) -> impl Iterator<Item = (NodeId, Session, &mut Transfer)> {
-        self.0.iter_mut().filter_map(|(id, peer)| Some((*id, peer.session, peer.transfer.as_mut()?)))
+        self.members.iter_mut().filter_map(|(id, peer)| Some((*id, peer.session, peer.transfer.as_mut()?)))
     }
 
     /// Returns whether a process is missing that may only be paused or partitioned.
     pub(super) fn may_any_return(&self, now_ms: u64) -> bool {
-        self.0.values().any(|peer| peer.may_return(now_ms))
+        self.is_any_lost(now_ms) && self.absent.values().any(|peer| peer.may_return(now_ms))
     }
 
     pub(super) fn set_closed(&mut self, id: NodeId) {
@@ -131,31 +164,31 @@ impl Peers {
 
     /// Returns whether a process is missing that did not leave.
     pub(super) fn is_any_lost(&self, now_ms: u64) -> bool {
-        self.0.values().any(|peer| peer.is_lost(now_ms))
+        self.last_lost_ms.is_some_and(|lost_at_ms| now_ms - lost_at_ms < DEGRADED_MS)
     }
 
     /// Returns whether each reachable process has answered.
     pub(super) fn have_answered(&self) -> bool {
-        self.0.values().all(|peer| !peer.is_up || (peer.is_open && peer.has_joined))
+        self.members.values().all(|peer| peer.is_open && peer.has_joined)
     }
 
     /// Returns the processes that messages reach and that do not follow this one.
     pub(super) fn others(&self) -> Vec<NodeId> {
-        self.iter().filter(|(_, peer)| peer.is_open && !peer.has_joined).map(|(id, _)| id).collect()
+        self.members().filter(|(_, peer)| peer.is_open && !peer.has_joined).map(|(id, _)| id).collect()
     }
 
     /// Returns the session in which a process follows this one.
     pub(super) fn session_of(&self, id: NodeId) -> Option<Session> {
-        self.0.get(&id).filter(|peer| peer.has_joined).map(|peer| peer.session)
+        self.find(id).filter(|peer| peer.has_joined).map(|peer| peer.session)
     }
 
     pub(super) fn followers(&self) -> Vec<(NodeId, Session)> {
-        self.iter().filter(|(_, peer)| peer.has_joined).map(|(id, peer)| (id, peer.session)).collect()
+        self.members().filter(|(_, peer)| peer.has_joined).map(|(id, peer)| (id, peer.session)).collect()
     }
 
     /// Starts a new session, in which no peer has joined yet. Without `keep_books`, the books are dropped too.
     pub(super) fn start_session(&mut self, keep_books: bool) {
-        for peer in self.0.values_mut() {
+        for peer in self.members.values_mut().chain(self.absent.values_mut()) {
             (peer.has_joined, peer.transfer) = (false, None);
             if !keep_books {
                 peer.set_complete(0);
@@ -165,6 +198,6 @@ impl Peers {
 
     /// Forgets lost processes that have no book and no longer count.
     pub(super) fn forget_lost(&mut self, owners: &HashSet<NodeId>, now_ms: u64) {
-        self.0.retain(|id, peer| peer.is_up || owners.contains(id) || peer.is_lost(now_ms));
+        self.absent.retain(|id, peer| owners.contains(id) || peer.is_lost(now_ms));
     }
 }

@@ -1,7 +1,7 @@
 //! Charges, blocks and views in a cluster: who keeps their backups, and what older releases get instead.
 
 use super::calls::MAX_IN_FLIGHT;
-use super::message::{Body, Book, Outcome, Session, WireDecision};
+use super::message::{Body, Book, Outcome, WireDecision};
 use super::{Mode, Node, NodeId};
 use crate::call::{Limit, StoredKey};
 use std::sync::Arc;
@@ -13,13 +13,14 @@ impl Node {
         match self.mode {
             Mode::Leading => true,
             Mode::Following(leader, _) => self.peers.knows_quotas(leader),
-            Mode::Waiting | Mode::Left => self.peers.iter().all(|(_, peer)| !peer.is_up || peer.knows_quotas),
+            Mode::Waiting | Mode::Left => self.peers.members().all(|(_, peer)| peer.knows_quotas),
         }
     }
 
     /// Brings the backup of a key up to date, here and in all followers that can keep it.
     pub(super) fn back_up(&mut self, limit: &Limit, key: &StoredKey) {
-        let followers = self.peers.iter().filter(|(_, peer)| peer.has_joined && peer.knows_quotas && !peer.is_leaving);
+        let followers =
+            self.peers.members().filter(|(_, peer)| peer.has_joined && peer.knows_quotas && !peer.is_leaving);
         let keepers: Vec<_> = followers.map(|(id, _)| id).chain([self.id]).collect();
         let Some((backup, outdated)) = self.books.renew_backup(limit, key, &keepers) else { return };
         for keeper in keepers {
@@ -39,17 +40,6 @@ impl Node {
     pub(super) fn use_backups(&mut self) {
         if self.mode == Mode::Leading {
             self.books.restore_all(|id| id != self.id && !self.peers.is_open(id));
-        }
-    }
-
-    /// Restores from backups the keys of a slice and of its round.
-    pub(super) fn use_backups_of(&mut self, books: &[(NodeId, Session, Book)]) {
-        let is_missing = |id| id != self.id && !self.peers.is_open(id);
-        for (limit, shares) in books.iter().flat_map(|(.., book)| book) {
-            self.books.restore(limit, shares.iter().map(|(key, _)| key), is_missing);
-        }
-        for (limit, key) in self.round.iter().flat_map(|round| &round.keys) {
-            self.books.restore(limit, [key], is_missing);
         }
     }
 

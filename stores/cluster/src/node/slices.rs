@@ -4,12 +4,16 @@
 //! the leader fetches it in rounds. Each round also requests the keys of the waiting calls. Those are decided once all
 //! processes have responded, so a decision counts every share of its key. Nothing is decided while a slice is in
 //! flight, so a slice is never older than the shares that it replaces.
+//!
+//! A leader can hold the books of thousands of exited members. The transfer stays linear in their shares: a key is
+//! requested once, a row is added up once per slice, and only the first and the last slice list every process.
 
 use super::calls::MAX_IN_FLIGHT;
 use super::message::{Body, Book, NodeId, Session};
 use super::{CallId, Mode, Node};
 use crate::book::Cursor;
 use crate::call::{Limit, StoredKey};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Bytes of a slice: about 1,500 keys. Smaller books go with their greeting.
 pub(super) const SLICE_BYTES: usize = 64 << 10;
@@ -20,7 +24,25 @@ pub(super) struct Transfer {
     next: Cursor,
     turn: Turn,
     /// The sessions of the books in the first slice.
-    sessions: Vec<(NodeId, Session)>,
+    sessions: BTreeMap<NodeId, Session>,
+    /// The keys in the last Fetch, and in all so far. Once a key has come, the leader's own decisions keep it current.
+    last_keys: Vec<(Limit, StoredKey)>,
+    requested: BTreeSet<(Limit, StoredKey)>,
+}
+
+impl Transfer {
+    fn new() -> Transfer {
+        let (sessions, last_keys, requested) = Default::default();
+        Transfer { next: Cursor::START, turn: Turn::Due, sessions, last_keys, requested }
+    }
+
+    /// Returns the request for the next slice, and for those keys of a round that have not come yet.
+    fn ask(&mut self, round: &Round) -> Body {
+        self.turn = Turn::Asked;
+        self.last_keys = round.keys.iter().filter(|key| !self.requested.contains(key)).cloned().collect();
+        self.requested.extend(self.last_keys.iter().cloned());
+        Body::Fetch { at: self.next, keys: self.last_keys.clone() }
+    }
 }
 
 /// How far a transfer is in this round.
@@ -34,7 +56,7 @@ enum Turn {
 /// The calls that are decided after the next slices.
 #[derive(Debug)]
 pub(super) struct Round {
-    pub(super) keys: Vec<(Limit, StoredKey)>,
+    keys: Vec<(Limit, StoredKey)>,
     /// The last call of this process, and the number of messages of followers.
     last_own: Option<CallId>,
     early: usize,
@@ -46,13 +68,13 @@ impl Node {
         let peer = self.peers.get(from);
         if session > peer.session || (peer.is_partial && !peer.has_joined) {
             (peer.session, peer.is_partial) = (session, true);
-            peer.transfer = Some(Transfer { next: Cursor::START, turn: Turn::Due, sessions: Vec::new() });
+            peer.transfer = Some(Transfer::new());
         }
     }
 
     /// Returns whether calls have to wait for a round.
     pub(super) fn is_fetching(&self) -> bool {
-        self.peers.iter().any(|(_, peer)| peer.transfer.is_some())
+        self.peers.members().any(|(_, peer)| peer.transfer.is_some())
     }
 
     /// Decides the calls whose keys are complete, and requests the next slices.
@@ -76,8 +98,7 @@ impl Node {
         let round = self.round.take().unwrap_or_else(|| self.next_round());
         let mut due = Vec::new();
         for (peer, session, transfer) in self.peers.transfers().filter(|(.., transfer)| transfer.turn == Turn::Due) {
-            transfer.turn = Turn::Asked;
-            due.push((peer, session, Body::Fetch { at: transfer.next, keys: round.keys.clone() }));
+            due.push((peer, session, transfer.ask(&round)));
         }
         due.into_iter().for_each(|(peer, session, body)| self.send(peer, session, body));
         self.round = Some(round);
@@ -105,15 +126,22 @@ impl Node {
     /// Answers a Fetch.
     pub(super) fn send_slice(&mut self, to: NodeId, session: Session, at: Cursor, keys: &[(Limit, StoredKey)]) {
         let (mut books, next) = self.books.slice(at, keys, self.slice_bytes);
-        let owners = std::iter::once((self.id, self.session)).chain(self.passed_on());
-        let books = owners.map(|(id, session)| (id, session, books.remove(&id).unwrap_or_default())).collect();
+        let mut owners = vec![(self.id, self.session)];
+        if at == Cursor::START || next.is_none() {
+            // The receiver takes a book as complete if both of these slices list its process.
+            owners.extend(self.passed_on());
+        } else {
+            owners.extend(books.keys().filter_map(|id| Some((*id, self.passed_on_session(*id)?))));
+        }
+        let books = owners.into_iter().map(|(id, session)| (id, session, books.remove(&id).unwrap_or_default()));
+        let books = books.collect();
         self.send(to, session, Body::Slice { books, next });
     }
 
     /// Returns whether a copy of a book replaces the stored one, and no newer copy is arriving from another process.
     pub(super) fn is_newest(&mut self, owner: NodeId, session: Session) -> bool {
-        let is_later = |(id, other): &(NodeId, Session)| *id == owner && *other > session;
-        self.is_newer(owner, session) && !self.peers.transfers().any(|(.., it)| it.sessions.iter().any(is_later))
+        let has_later = |transfer: &Transfer| transfer.sessions.get(&owner).is_some_and(|other| *other > session);
+        self.is_newer(owner, session) && !self.peers.transfers().any(|(.., transfer)| has_later(transfer))
     }
 
     /// Completes a partial book from an older copy, because its sender may crash before its last slice.
@@ -132,7 +160,7 @@ impl Node {
             books.iter().take(1).for_each(|(.., book)| self.compare_clocks(book));
         }
         // A Grant that was lost with its connection must not stay counted when the call is retried.
-        for (limit, key) in self.round.iter().flat_map(|round| &round.keys) {
+        for (limit, key) in &transfer.last_keys {
             self.books.retain_shares(limit, Some(key), |owner| owner != from);
         }
         for (id, session, book) in books {
@@ -142,18 +170,33 @@ impl Node {
                 self.use_older_copy(*id, *session, book);
             }
         }
-        self.use_backups_of(books);
+        self.complete_keys(books);
         if let Some(next) = next {
             self.peers.get(from).transfer = Some(Transfer { next, turn: Turn::Answered, ..transfer });
             return;
         }
         // A former leader drops the others' books midway if another leader has confirmed them.
-        transfer.sessions.retain(|(id, _)| books.iter().any(|(owner, ..)| owner == id));
-        for (id, session) in transfer.sessions {
-            if id == from || self.is_newer(id, session) {
-                self.peers.get(id).set_complete(session);
+        for (id, ..) in books {
+            if let Some(&session) = transfer.sessions.get(id)
+                && (*id == from || self.is_newer(*id, session))
+            {
+                self.peers.get(*id).set_complete(session);
             }
         }
         self.confirm_books(from);
+    }
+
+    /// Prepares the keys of a slice and of its round for decisions, each once.
+    fn complete_keys(&mut self, books: &[(NodeId, Session, Book)]) {
+        let mut keys = BTreeSet::new();
+        for (limit, shares) in books.iter().flat_map(|(.., book)| book) {
+            keys.extend(shares.iter().map(|(key, _)| (limit, key)));
+        }
+        if let Some(round) = &self.round {
+            keys.extend(round.keys.iter().map(|(limit, key)| (limit, key)));
+        }
+        for (limit, key) in keys {
+            self.books.complete(limit, key, |id| id != self.id && !self.peers.is_open(id));
+        }
     }
 }

@@ -87,7 +87,7 @@ impl Node {
 
     /// A process was found.
     pub(super) fn find(&mut self, peer: NodeId) {
-        if !self.peers.get(peer).is_up {
+        if !self.peers.is_up(peer) {
             let owners = self.books.owners();
             self.peers.forget_lost(&owners, self.now.mono_ms);
             self.peers.set_up(peer);

@@ -306,7 +306,7 @@ impl Both {
             // A process remembers in a new session who is down.
             Step::GiveUpOn(process, other) => {
                 let id = self.id(other);
-                !self.processes[process].node.peers.get(id).is_up
+                !self.processes[process].node.peers.is_up(id)
             }
             _ => false,
         })

@@ -27,7 +27,7 @@ impl Network {
     /// Runs a process's timeout for a peer that it does not reach. That of a paused process starts when it resumes.
     fn suspect(&mut self, process: usize, other: usize) {
         let id = self.processes[other].node.id;
-        let is_member = self.processes[process].node.peers.iter().any(|(known, peer)| known == id && peer.is_up);
+        let is_member = self.processes[process].node.peers.is_up(id);
         if !self.runs(process) || !(is_member || self.links.contains_key(&pair(process, other))) {
             self.silent_since_ms.remove(&(process, other));
         } else if self.now_ms - *self.silent_since_ms.entry((process, other)).or_insert(self.now_ms) >= DETECTION_MS {
