@@ -10,6 +10,7 @@ mod rows;
 mod rule;
 mod share;
 mod slice;
+mod spent;
 mod sum;
 mod sweep;
 mod table;
@@ -31,6 +32,7 @@ pub(crate) use share::{Change, Share};
 #[cfg(test)]
 pub(crate) use share::{Part, State};
 pub(crate) use slice::Cursor;
+pub(crate) use spent::Membership;
 use std::collections::{BTreeSet, HashSet};
 #[cfg(test)]
 pub(crate) use sweep::SWEEP_ROWS;
@@ -100,6 +102,7 @@ impl Books {
         call: &ClusterCall,
         now_ms: u64,
         caller_ms: Option<u64>,
+        membership: &impl Membership,
     ) -> Result<Done, Error> {
         let table = self.table(&call.limit)?;
         table.has_own_time |= call.now_ms.is_some();
@@ -120,7 +123,7 @@ impl Books {
                 return Ok(Outcome::Cleared.into());
             }
         };
-        let done = table.answer(key, Request { owner, action, view: view.as_ref(), now_ms, caller_ms });
+        let done = table.answer(key, Request { owner, action, view: view.as_ref(), now_ms, caller_ms }, membership);
         self.is_sweeping |= table.is_sweeping();
         done.map(|done| Done { wrong_clock: done.wrong_clock.or(is_behind.then_some(WrongClock::StoreBehind)), ..done })
     }

@@ -45,8 +45,8 @@ impl Summed {
 
 /// Adds the shares of a key. The result can be above the limit.
 pub(crate) fn sum(rules: &[Rule], shares: &[&Share]) -> Vec<u8> {
-    let block = shares.iter().filter_map(|share| share.blocked_until_ms()).max();
-    let clock = shares.iter().map(|share| share.clock_ms).chain(block).max().unwrap_or(0);
+    let is_blocked = shares.iter().any(|share| share.blocked_until_ms().is_some());
+    let clock = clock_ms(shares);
     let states = rules.iter().enumerate().map(|(index, rule)| match *rule {
         Rule::Window(window) => {
             let bounds_ms = window.bounds_ms(clock);
@@ -58,7 +58,13 @@ pub(crate) fn sum(rules: &[Rule], shares: &[&Share]) -> Vec<u8> {
         Rule::Log(window) => Summed::Log(merge(shares, index, clock, window.span_ms())),
     });
     // A permit after the end of a block does not end it here: it may come from a leader whose clock is ahead.
-    write(&Sum { clock_ms: clock, is_blocked: block.is_some(), states: states.collect() })
+    write(&Sum { clock_ms: clock, is_blocked, states: states.collect() })
+}
+
+/// Returns the time of a key: that of its last permit, or the end of its block.
+pub(crate) fn clock_ms(shares: &[&Share]) -> u64 {
+    let latest_ms = |share: &&Share| share.clock_ms.max(share.blocked_until_ms().unwrap_or(0));
+    shares.iter().map(latest_ms).max().unwrap_or(0)
 }
 
 /// Returns a bucket's deficit in units at `now`.

@@ -1,15 +1,18 @@
-//! Removes idle keys, a slice at a time. A long step would look like a pause of the leader, which ends its session.
+//! Removes idle keys and [spent shares](super::spent), a slice at a time. A long step would look like a pause of the
+//! leader, which ends its session.
 
-use super::Books;
 use super::table::Table;
+use super::{Books, Membership};
 use crate::call::{Limit, StoredKey};
 use crate::node::NodeId;
 use ratelimit_core::DEFAULT_MAX_IDENTITIES;
 use ratelimit_core::records::{MAX_AHEAD_MS, WrongClock};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The rows that a sweep visits in one step.
 pub(crate) const SWEEP_ROWS: usize = 10_000;
+/// A row with more shares than this counts as several.
+const ROW_SHARES: usize = 8;
 /// The rows that a new key in a full table may visit. A table of the default size never denies a key while it has an
 /// idle row.
 const ROOM_ROWS: u64 = DEFAULT_MAX_IDENTITIES;
@@ -36,7 +39,7 @@ pub(super) struct Sweeps {
     /// The processes that may have a share of those rows.
     pub(super) owners_left: BTreeSet<NodeId>,
     /// Keys that were removed since `take_removed`, by the process that had a share.
-    removed: HashMap<NodeId, Vec<StoredKey>>,
+    removed: BTreeMap<NodeId, Vec<StoredKey>>,
 }
 
 impl Table {
@@ -57,9 +60,9 @@ impl Table {
     }
 
     /// Starts a sweep if one is due, and runs its first slice.
-    pub(super) fn sweep_if_due(&mut self, now_ms: u64) {
+    pub(super) fn sweep_if_due(&mut self, now_ms: u64, membership: &impl Membership) {
         if self.begin_if_due(now_ms) {
-            self.sweep_slice(SWEEP_ROWS);
+            self.sweep_slice(SWEEP_ROWS, membership);
         }
     }
 
@@ -88,21 +91,26 @@ impl Table {
         }
     }
 
-    /// Visits up to `most` rows of the sweep in progress, and removes the idle ones. Returns how many it visited.
-    fn sweep_slice(&mut self, most: usize) -> usize {
+    /// Continues the sweep in progress for about `most` rows. Returns for how many the visited ones count.
+    fn sweep_slice(&mut self, most: usize, membership: &impl Membership) -> usize {
         if !self.is_sweeping() {
             return 0;
         }
-        let end = self.sweeps.rows_left.min(self.rows.len());
-        self.sweeps.rows_left = end.saturating_sub(most);
-        for index in (self.sweeps.rows_left..end).rev() {
+        let spent_by_ms = self.sweeps.began_ms.saturating_sub(membership.margin_ms());
+        self.sweeps.rows_left = self.sweeps.rows_left.min(self.rows.len());
+        let mut visited = 0;
+        while self.sweeps.rows_left > 0 && visited < most {
+            self.sweeps.rows_left -= 1;
+            let index = self.sweeps.rows_left;
             let row = self.rows.at_mut(index);
+            visited += row.shares.len().div_ceil(ROW_SHARES).max(1);
             let ends_at_ms = row.ends_at_ms(&self.policies);
             let mut evicts = |now_ms| self.policies.records.evicts(row.record(&self.policies), now_ms);
             if ends_at_ms > self.sweeps.began_ms && !self.sweeps.evicts_at_ms.is_some_and(&mut evicts) {
                 // The next caller may confirm the time, so that the row can be evicted.
                 let room_ms = if !self.has_own_time && evicts(self.sweeps.began_ms) { 0 } else { ends_at_ms };
                 self.sweeps.full_until_ms = self.sweeps.full_until_ms.min(room_ms);
+                row.drop_spent(&self.policies.rules, spent_by_ms, membership);
                 self.owners.extend(row.shares.iter().map(|(id, _)| *id));
             } else if let Some((key, row)) = self.rows.remove_at(index) {
                 row.shares.iter().for_each(|(id, _)| self.sweeps.removed.entry(*id).or_default().push(key.clone()));
@@ -115,19 +123,19 @@ impl Table {
         if !self.is_full() {
             self.sweeps.full_until_ms = 0;
         }
-        end - self.sweeps.rows_left
+        visited
     }
 
     /// Sweeps a full table for a new key, if a row may have ended; returns whether there is room now.
-    pub(super) fn make_room(&mut self, now_ms: u64, caller_ms: Option<u64>) -> bool {
+    pub(super) fn make_room(&mut self, now_ms: u64, caller_ms: Option<u64>, membership: &impl Membership) -> bool {
         if !self.is_partial && !self.is_sweeping() && now_ms >= self.room_at_ms() {
             self.begin_sweep(now_ms);
             self.sweeps.evicts_at_ms = caller_ms.filter(|ms| ms.abs_diff(now_ms) <= MAX_AHEAD_MS).map(|_| now_ms);
             (self.sweeps.pause_until_ms, self.sweeps.full_until_ms) = (now_ms + MIN_INTERVAL_MS, u64::MAX);
         }
-        let mut visited = 0;
-        while self.is_full() && self.is_sweeping() && visited < ROOM_ROWS {
-            visited += self.sweep_slice(SWEEP_ROWS) as u64;
+        let rows_before = self.sweeps.rows_left;
+        while self.is_full() && self.is_sweeping() && ((rows_before - self.sweeps.rows_left) as u64) < ROOM_ROWS {
+            self.sweep_slice(SWEEP_ROWS, membership);
         }
         !self.is_full()
     }
@@ -146,7 +154,7 @@ impl Books {
     }
 
     /// Starts the sweeps that are due, also of idle limiters, and runs one slice. Returns the limiters that it swept.
-    pub(crate) fn sweep_all(&mut self, now_ms: u64) -> Vec<Limit> {
+    pub(crate) fn sweep_all(&mut self, now_ms: u64, membership: &impl Membership) -> Vec<Limit> {
         let (mut swept, mut rows) = (Vec::new(), SWEEP_ROWS);
         for table in self.tables.values_mut() {
             table.is_partial = self.is_partial;
@@ -160,7 +168,7 @@ impl Books {
             if let Some((limit, table)) = self.tables.get_index_mut(index).filter(|(_, table)| table.is_sweeping())
                 && rows > 0
             {
-                rows -= table.sweep_slice(rows);
+                rows = rows.saturating_sub(table.sweep_slice(rows, membership));
                 swept.push(limit.clone());
                 self.swept_last = index;
             }
@@ -170,7 +178,7 @@ impl Books {
     }
 
     /// Returns the keys of a limiter that sweeps removed since the last call, by the process that had a share.
-    pub(crate) fn take_removed(&mut self, limit: &Limit) -> HashMap<NodeId, Vec<StoredKey>> {
+    pub(crate) fn take_removed(&mut self, limit: &Limit) -> BTreeMap<NodeId, Vec<StoredKey>> {
         self.tables.get_mut(limit).map(|table| std::mem::take(&mut table.sweeps.removed)).unwrap_or_default()
     }
 
@@ -180,7 +188,7 @@ impl Books {
         let Ok(table) = self.table(limit) else { return 0 };
         let before = table.len();
         table.begin_sweep(now_ms);
-        table.sweep_slice(usize::MAX);
+        table.sweep_slice(usize::MAX, &super::tests::Gone(Vec::new()));
         before - table.len()
     }
 }

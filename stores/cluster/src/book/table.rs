@@ -5,7 +5,7 @@ use super::rows::Rows;
 use super::rule::Rule;
 use super::share::{Change, Share};
 use super::sweep::Sweeps;
-use super::{Done, SizeBudget};
+use super::{Done, Membership, SizeBudget};
 use crate::call::{Action, Limit, StoredKey};
 use crate::node::{NodeId, Outcome, WireDecision};
 use ratelimit_core::records::WrongClock;
@@ -48,7 +48,12 @@ impl Table {
     }
 
     /// Applies a call to a key.
-    pub(crate) fn answer(&mut self, key: &StoredKey, request: Request<'_>) -> Result<Done, Error> {
+    pub(crate) fn answer(
+        &mut self,
+        key: &StoredKey,
+        request: Request<'_>,
+        membership: &impl Membership,
+    ) -> Result<Done, Error> {
         let (cost, needed) = match request.action {
             Action::Take { cost } | Action::Peek { cost } => (cost, cost),
             Action::Charge { cost } => (cost, 1),
@@ -58,8 +63,11 @@ impl Table {
         if self.policies_of(request).iter().any(|policy| u64::from(needed) > policy.data().limit) {
             return Ok(Row::default().decide(&self.policies, request, 0)?.answer.into());
         }
-        self.sweep_if_due(request.now_ms);
-        if self.is_full() && self.rows.get(key).is_none() && !self.make_room(request.now_ms, request.caller_ms) {
+        self.sweep_if_due(request.now_ms, membership);
+        if self.is_full()
+            && self.rows.get(key).is_none()
+            && !self.make_room(request.now_ms, request.caller_ms, membership)
+        {
             return Ok(Outcome::Decision(WireDecision(self.saturated(request, cost))).into());
         }
         self.owners.insert(request.owner);

@@ -1,10 +1,23 @@
 //! The sum of the shares decides as one limiter does, also after the deciding process changes.
 
-use super::{Books, Done, SizeBudget};
+use super::{Books, Done, Membership, SizeBudget};
 use crate::call::{Action, ClusterCall, Limit, Operation, StoredKey};
 use crate::node::{NodeId, Outcome, WireDecision};
 use crate::random::Random;
 use ratelimit_core::{AsKey, Decision, Policy, Records};
+
+/// The processes that have exited.
+pub(super) struct Gone(pub(super) Vec<NodeId>);
+
+impl Membership for Gone {
+    fn is_gone(&self, id: NodeId) -> bool {
+        self.0.contains(&id)
+    }
+
+    fn margin_ms(&self) -> u64 {
+        0
+    }
+}
 
 /// Three processes. One counts for all; each also has its own book.
 struct Processes {
@@ -27,7 +40,8 @@ impl Processes {
 
     fn call(&mut self, caller: usize, now_ms: u64, operation: Operation) -> Outcome {
         let call = ClusterCall { limit: self.limit.clone(), now_ms: None, operation };
-        let Done { answer, taken, .. } = self.counted.answer(id(caller), &call, now_ms, None).unwrap();
+        let Done { answer, taken, .. } =
+            self.counted.answer(id(caller), &call, now_ms, None, &Gone(Vec::new())).unwrap();
         if let Some(change) = taken {
             self.own[caller].add(id(caller), &self.limit, self.key.clone(), &change);
         }

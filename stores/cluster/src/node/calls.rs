@@ -135,7 +135,8 @@ impl Node {
     /// after it, because it includes the call.
     fn decide(&mut self, owner: NodeId, call: &ClusterCall, respond: impl FnOnce(&mut Node, Outcome, Option<Change>)) {
         let caller_ms = self.caller_ms(owner);
-        let done = self.books.answer(owner, call, self.now.unix_ms, caller_ms);
+        let membership = self.peers.seen_by(self.id, self.now);
+        let done = self.books.answer(owner, call, self.now.unix_ms, caller_ms, &membership);
         let Ok(Done { mut answer, taken, renews_backup, wrong_clock, clamps }) = done else {
             return respond(self, Outcome::Failed, None);
         };
@@ -167,7 +168,8 @@ impl Node {
 
     /// Removes a slice of the idle keys, including those of limiters that are no longer called.
     pub(super) fn sweep(&mut self) {
-        for limit in self.books.sweep_all(self.now.unix_ms) {
+        let membership = self.peers.seen_by(self.id, self.now);
+        for limit in self.books.sweep_all(self.now.unix_ms, &membership) {
             self.announce_removed(&limit);
         }
     }

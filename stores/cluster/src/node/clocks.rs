@@ -1,7 +1,6 @@
 //! Wrong clocks in a cluster: the leader learns its followers' clocks, and tells the followers of a clamped key.
 
 use super::message::{Body, Message, Session};
-use super::peers::Peer;
 use super::{Node, NodeId, Now, Output};
 use crate::book::Clamp;
 use crate::call::{Limit, StoredKey};
@@ -34,11 +33,11 @@ impl Node {
     /// follower who agrees with the leader most.
     pub(super) fn caller_ms(&mut self, caller: NodeId) -> Option<u64> {
         let (Now { unix_ms, mono_ms }, is_own) = (self.now, caller == self.id);
-        let time_ms = |peer: &Peer| Some(mono_ms.wrapping_add_signed(peer.offset_ms?));
-        if !is_own && let Some(reported_ms) = time_ms(self.peers.get(caller)) {
+        if !is_own && let Some(reported_ms) = self.peers.get(caller).clock_ms(mono_ms) {
             return Some(reported_ms);
         }
-        let followers = self.peers.members().filter(|(_, peer)| peer.has_joined).filter_map(|(_, peer)| time_ms(peer));
+        let followers =
+            self.peers.members().filter(|(_, peer)| peer.has_joined).filter_map(|(_, peer)| peer.clock_ms(mono_ms));
         followers.min_by_key(|ms| ms.abs_diff(unix_ms)).or(is_own.then_some(unix_ms))
     }
 

@@ -1,7 +1,9 @@
 //! What a process knows of the others.
 
+use super::Now;
 use super::message::{NodeId, Session};
 use super::slices::Transfer;
+use crate::book::Membership;
 use std::collections::{BTreeMap, HashSet};
 
 /// How long decisions are marked as degraded after a process was lost.
@@ -22,6 +24,8 @@ pub(super) struct Peer {
     lost_at_ms: Option<u64>,
     /// Whether its port shows that it has exited. A process that is only down may come back.
     has_ended: bool,
+    /// Since when it is absent and has no share left.
+    empty_since_ms: Option<u64>,
     pub(super) knows_slices: bool,
     pub(super) knows_quotas: bool,
     pub(super) knows_calendars: bool,
@@ -48,6 +52,11 @@ impl Peer {
         (self.session, self.is_partial, self.transfer) = (session, false, None);
     }
 
+    /// Returns its wall clock at this process's monotonic time, if it has reported one.
+    pub(super) fn clock_ms(&self, mono_ms: u64) -> Option<u64> {
+        Some(mono_ms.wrapping_add_signed(self.offset_ms?))
+    }
+
     fn is_lost(&self, now_ms: u64) -> bool {
         self.lost_at_ms.is_some_and(|lost_at_ms| now_ms - lost_at_ms < DEGRADED_MS)
     }
@@ -69,6 +78,9 @@ pub(super) struct Peers {
     absent: BTreeMap<NodeId, Peer>,
     /// The latest `lost_at_ms` in `absent`.
     last_lost_ms: Option<u64>,
+    /// Makes sweeps drop no share of a busy key, as in older releases.
+    #[cfg(test)]
+    pub(super) keeps_spent_shares: bool,
 }
 
 impl Peers {
@@ -101,7 +113,7 @@ impl Peers {
     /// Makes a process that is not up a member.
     pub(super) fn set_up(&mut self, id: NodeId) {
         let peer = self.absent.remove(&id).unwrap_or_default();
-        self.members.insert(id, Peer { lost_at_ms: None, has_ended: false, ..peer });
+        self.members.insert(id, Peer { lost_at_ms: None, has_ended: false, empty_since_ms: None, ..peer });
         self.last_lost_ms = self.absent.values().filter_map(|peer| peer.lost_at_ms).max();
     }
 
@@ -196,8 +208,49 @@ impl Peers {
         }
     }
 
-    /// Forgets lost processes that have no book and no longer count.
-    pub(super) fn forget_lost(&mut self, owners: &HashSet<NodeId>, now_ms: u64) {
-        self.absent.retain(|id, peer| owners.contains(id) || peer.is_lost(now_ms));
+    /// Forgets the absent processes that have no book and no longer count.
+    ///
+    /// While a former leader may return, they stay for a while: their sessions show that its copies of their books are
+    /// outdated, and those may hold permits that were refunded since.
+    pub(super) fn forget_absent(&mut self, owners: &HashSet<NodeId>, now_ms: u64) {
+        let may_any_return = self.may_any_return(now_ms);
+        self.absent.retain(|id, peer| {
+            if owners.contains(id) || peer.is_lost(now_ms) {
+                return true;
+            }
+            let empty_since_ms = *peer.empty_since_ms.get_or_insert(now_ms);
+            may_any_return && now_ms - empty_since_ms < DEGRADED_MS
+        });
+    }
+
+    pub(super) fn seen_by(&self, leader: NodeId, now: Now) -> LeaderView<'_> {
+        LeaderView { peers: self, leader, now }
+    }
+}
+
+/// The processes as the leader sees them in one step.
+pub(super) struct LeaderView<'a> {
+    peers: &'a Peers,
+    leader: NodeId,
+    now: Now,
+}
+
+impl Membership for LeaderView<'_> {
+    fn is_gone(&self, id: NodeId) -> bool {
+        #[cfg(test)]
+        if self.peers.keeps_spent_shares {
+            return false;
+        }
+        id != self.leader && self.peers.is_gone(id, self.now.mono_ms)
+    }
+
+    fn margin_ms(&self) -> u64 {
+        let Now { unix_ms, mono_ms } = self.now;
+        // The leader's clock may be the wrong one. Permits that seem expired then count again once it is corrected.
+        let clocks = self.peers.members().filter_map(|(_, peer)| peer.clock_ms(mono_ms));
+        let ahead_ms = unix_ms.saturating_sub(clocks.min().unwrap_or(unix_ms));
+        // A bucket that seems full on this side of a partition may not be, once the sides add up their permits.
+        let apart_ms = if self.peers.may_any_return(mono_ms) { DEGRADED_MS } else { 0 };
+        ahead_ms.saturating_add(apart_ms)
     }
 }

@@ -89,7 +89,7 @@ impl Node {
     pub(super) fn find(&mut self, peer: NodeId) {
         if !self.peers.is_up(peer) {
             let owners = self.books.owners();
-            self.peers.forget_lost(&owners, self.now.mono_ms);
+            self.peers.forget_absent(&owners, self.now.mono_ms);
             self.peers.set_up(peer);
         }
     }

@@ -1,5 +1,6 @@
 mod clocks;
 mod event;
+mod exits;
 mod group;
 mod handover;
 mod leaving;
@@ -7,6 +8,7 @@ mod model;
 mod network;
 mod pauses;
 mod quotas;
+mod recycling;
 mod rules;
 mod search;
 mod simulation;

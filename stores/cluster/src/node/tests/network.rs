@@ -2,6 +2,7 @@
 
 mod calls;
 mod detector;
+mod members;
 mod trace;
 
 use super::event::Event;
@@ -10,6 +11,7 @@ use crate::call::{Limit, Operation, Reply};
 use crate::node::quotas::remove_quotas;
 use crate::node::{Body, CallId, Input, Message, Mode, Node, NodeId, Now, Output};
 use crate::random::Random;
+pub(super) use calls::stored;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
 
@@ -38,6 +40,8 @@ pub(super) struct Network {
     pub(super) limits: Vec<Limit>,
     /// Permits that callers received, by limit and key.
     pub(super) received: HashMap<(usize, u8), u32>,
+    /// Every reply, with its time.
+    pub(super) replies: Vec<(u64, Reply)>,
     /// Calls without an answer since the last `quiet_from_ms`.
     pub(super) unanswered: u32,
     pub(super) quiet_from_ms: u64,
@@ -46,6 +50,10 @@ pub(super) struct Network {
     pub(super) slice_bytes: usize,
     /// Whether every fourth process is of the first release.
     pub(super) is_mixed: bool,
+    /// How far the clock of a new process can be ahead.
+    pub(super) max_skew_ms: u64,
+    /// Whether a Backup has a random delay of its own, besides waiting for earlier messages.
+    pub(super) delays_backups: bool,
     is_traced: bool,
     groups: u32,
     /// The number of each connection of two processes, direct or through a third one.
@@ -89,11 +97,14 @@ impl Network {
             cut: Vec::new(),
             limits,
             received: HashMap::new(),
+            replies: Vec::new(),
             unanswered: 0,
             quiet_from_ms: u64::MAX,
             partitions: 0,
             slice_bytes: usize::MAX,
             is_mixed: true,
+            delays_backups: true,
+            max_skew_ms: 119_999,
             is_traced: super::search::traced_seed().is_some(),
             groups: 1,
             links: BTreeMap::new(),
@@ -130,7 +141,7 @@ impl Network {
 
     /// Starts a process that looks for the others.
     pub(super) fn start(&mut self) {
-        let (number, clock_ahead_ms) = (self.processes.len(), self.random.below(120_000));
+        let (number, clock_ahead_ms) = (self.processes.len(), self.random.below(self.max_skew_ms + 1));
         let id = NodeId { started_ms: self.now_ms + clock_ahead_ms, random: number as u64 };
         let now = Now { unix_ms: 0, mono_ms: self.now_ms };
         let node = Node::new(id, 1_000, now);
@@ -371,8 +382,11 @@ impl Network {
         }
         let Some(&link) = self.processes[from].links.get(&to) else { return };
         assert!(self.are_new(from, to) || !is_new(&message.body), "an unknown message ends the connection");
-        let slow_ms = if self.random.one_in(50) { 60 } else { 4 };
-        let earliest = self.now_ms + self.random.below(slow_ms);
+        let mut earliest = self.now_ms;
+        if self.delays_backups || !matches!(message.body, Body::Backup { .. }) {
+            let slow_ms = if self.random.one_in(50) { 60 } else { 4 };
+            earliest += self.random.below(slow_ms);
+        }
         let last = self.last_arrival.entry((from, to, link)).or_default();
         let arrival = earliest.max(*last);
         *last = arrival;

@@ -22,8 +22,7 @@ impl Scenario {
     }
 
     fn any_member(&mut self) -> Option<usize> {
-        let mut members = self.network.alive();
-        members.retain(|at| self.network.runs(*at) && !self.network.processes[*at].node.is_leaving);
+        let members = self.network.staying();
         (!members.is_empty()).then(|| *self.network.random.pick(&members))
     }
 
@@ -57,24 +56,7 @@ impl Scenario {
         self.network.start();
         self.wait(200, 0);
         self.network.leave(process);
-        self.settle();
-    }
-
-    /// Runs until all running processes have joined one leader, which has all their books.
-    fn settle(&mut self) {
-        for _ in 0..200 {
-            self.wait(70, 0);
-            let running = self.network.processes.iter().filter(|process| process.is_alive && !process.is_paused);
-            let nodes: Vec<_> = running.map(|process| &process.node).collect();
-            let Some(leader) = nodes.iter().find(|node| node.decides_at_once()) else { continue };
-            if nodes.iter().all(|node| {
-                let has_joined = node.id == leader.id || leader.peers.session_of(node.id) == Some(node.session);
-                has_joined && node.leader() == Some(leader.id) && !node.is_leaving && node.handover.is_none()
-            }) {
-                return;
-            }
-        }
-        panic!("the cluster does not settle");
+        self.network.settle();
     }
 
     fn pause_leader(&mut self) {
@@ -86,7 +68,7 @@ impl Scenario {
         // The others may not notice, or be in the middle of an election.
         self.wait(500, 700);
         if self.any_member().is_some() && self.network.random.one_in(2) {
-            self.settle();
+            self.network.settle();
             self.call(6);
             for _ in 0..self.network.random.below(3) {
                 self.replace_member();
@@ -95,7 +77,7 @@ impl Scenario {
         self.network.resume(leader);
         self.wait(0, 60);
         self.disturb_handover(leader);
-        self.settle();
+        self.network.settle();
     }
 
     fn disturb_handover(&mut self, former_leader: usize) {
@@ -141,7 +123,7 @@ fn simulate(seed: u64) {
         network.start();
     }
     let mut scenario = Scenario { network, used: Default::default() };
-    scenario.settle();
+    scenario.network.settle();
     for _ in 0..3 {
         scenario.call(12);
         scenario.replace_member();

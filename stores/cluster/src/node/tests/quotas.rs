@@ -54,7 +54,7 @@ pub(super) fn cut_off(group: &mut Group, process: usize) {
     later(group, 500);
 }
 
-fn start(group: &mut Group) {
+pub(super) fn start(group: &mut Group) {
     let (process, slice_bytes) = (group.nodes.len(), group.nodes[0].slice_bytes);
     group.nodes.push(Node { slice_bytes, ..Node::new(id(process), 10, group.now) });
     connect(group, process);
@@ -65,7 +65,7 @@ pub(super) fn crash(group: &mut Group, process: usize) {
     cut_off(group, process);
 }
 
-fn restart(group: &mut Group, process: usize) {
+pub(super) fn restart(group: &mut Group, process: usize) {
     group.step(process, Input::Leave);
     later(group, 500);
     assert_eq!(group.nodes[process].mode, Mode::Left);

@@ -4,7 +4,7 @@ use super::{DEADLINE_MS, Event, Network};
 use crate::call::{Action, ClusterCall, Limit, Operation, Reply, StoredKey};
 use crate::node::{CallId, Input, Mode};
 
-fn stored(key: u8) -> StoredKey {
+pub(crate) fn stored(key: u8) -> StoredKey {
     StoredKey::new(ratelimit_core::KeyRef::plain(&[key]))
 }
 
@@ -74,6 +74,7 @@ impl Network {
     }
 
     pub(super) fn reply(&mut self, id: CallId, reply: &Reply) {
+        self.replies.push((self.now_ms, reply.clone()));
         if self.awaited.0 == id {
             self.awaited.1 = Some(reply.clone());
         }

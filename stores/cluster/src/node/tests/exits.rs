@@ -1,0 +1,144 @@
+//! Which shares of exited members a busy key drops, and what the others cost in a handover.
+
+use super::group::{Group, id};
+use super::quotas::{act, connect, cut_off, groups, restart, start};
+use super::rules::{key, later, limit, take};
+use crate::call::{Action, ClusterCall, Limit, Operation, Reply};
+use crate::node::{Body, Input, Message, Mode};
+
+fn leave(group: &mut Group, process: usize) {
+    group.step(process, Input::Leave);
+    assert_eq!(group.nodes[process].mode, Mode::Left);
+    cut_off(group, process);
+}
+
+/// Lets a process take a permit of "ada" each second.
+fn keep_busy(group: &mut Group, process: usize, limit: &Limit, seconds: u32) {
+    for _ in 0..seconds {
+        assert!(take(group, process, limit, "ada").is_allowed());
+        later(group, 1_000);
+    }
+}
+
+fn used(group: &mut Group, process: usize, limit: &Limit) -> u32 {
+    let usage = Operation::Usage { key: key("ada"), limits: Vec::new(), policy: 0 };
+    let Reply::Decision(usage) = group.call(process, limit, None, usage) else { panic!("no usage") };
+    usage.cost
+}
+
+#[test]
+fn a_busy_key_keeps_an_exited_member_only_while_its_permits_count() {
+    for (text, stays) in [
+        ("sliding 99/5s", false),
+        ("sliding 99/5s by second", false),
+        ("99/2s; sliding 99/5s", false),
+        ("bucket 20 + 2/s; sliding 99/5s", false),
+        ("99/month", true),
+        ("sliding 99/5s; 99/day", true),
+        // The bucket never fills, so the age of the permits does not matter.
+        ("bucket 12 + 1/s", true),
+    ] {
+        let ([mut group, _], limit) = (groups(), limit(text));
+        act(&mut group, 2, &limit, Action::Take { cost: 10 });
+        leave(&mut group, 2);
+        keep_busy(&mut group, 1, &limit, 40);
+        start(&mut group);
+        assert_eq!(group.nodes[0].books.owners().contains(&id(2)), stays, "{text}");
+        assert_eq!(group.nodes[0].peers.find(id(2)).is_some(), stays, "{text}");
+    }
+}
+
+#[test]
+fn a_key_that_stays_blocked_forgets_the_members_that_only_kept_its_backup() {
+    let ([mut group, _], limit) = (groups(), limit("5/s"));
+    act(&mut group, 0, &limit, Action::Block { for_ms: 900_000 });
+    (1..6).for_each(|process| restart(&mut group, process));
+    later(&mut group, 2_000);
+    assert_eq!(group.nodes[0].books.owners(), [0, 6, 7].map(id).into());
+    assert!(take(&mut group, 7, &limit, "ada").blocked);
+}
+
+#[test]
+fn a_returning_leader_does_not_revive_a_lease_that_an_exited_member_has_released() {
+    for mut group in groups() {
+        let (limit, at_ms) = (limit("sliding 9/hour"), group.now.unix_ms);
+        act(&mut group, 2, &limit, Action::Take { cost: 5 });
+        cut_off(&mut group, 0);
+        assert_eq!(act(&mut group, 2, &limit, Action::Release { cost: 5, at_ms }), Reply::Refunded(5));
+        keep_busy(&mut group, 1, &limit, 2);
+        leave(&mut group, 2);
+        later(&mut group, 700_000);
+        connect(&mut group, 0);
+        assert_eq!(used(&mut group, 1, &limit), 2);
+    }
+}
+
+#[test]
+fn a_paused_leader_does_not_revive_a_refund_of_a_member_that_has_no_share_left() {
+    for mut group in groups() {
+        let (limit, at_ms) = (limit("sliding 9/hour"), group.now.unix_ms);
+        act(&mut group, 2, &limit, Action::Take { cost: 5 });
+        cut_off(&mut group, 0);
+        assert_eq!(act(&mut group, 2, &limit, Action::Refund { cost: 5, at_ms }), Reply::Refunded(5));
+        leave(&mut group, 2);
+        later(&mut group, 61_000);
+        assert_eq!(group.nodes[1].books.len(), 0);
+        group.nodes[0].now.mono_ms -= 500;
+        connect(&mut group, 0);
+        assert_eq!(used(&mut group, 1, &limit), 0);
+    }
+}
+
+#[test]
+fn a_bucket_that_is_full_on_one_side_of_a_partition_keeps_its_shares() {
+    for mut group in groups() {
+        let limit = limit("bucket 10 + 1/s; sliding 99/5s");
+        act(&mut group, 2, &limit, Action::Take { cost: 10 });
+        leave(&mut group, 2);
+        cut_off(&mut group, 1);
+        act(&mut group, 1, &limit, Action::Charge { cost: 100 });
+        for _ in 0..10 {
+            later(&mut group, 4_000);
+            assert!(take(&mut group, 0, &limit, "ada").is_allowed());
+        }
+        connect(&mut group, 1);
+        // 41.5 seconds have passed. The leader has replaced its own permits each time it found the bucket full.
+        assert_eq!(used(&mut group, 0, &limit), 10 + 100 + 1 - 41);
+    }
+}
+
+/// Returns how many shares and books the slices of a handover carry, while a key that all workers have used is busy.
+fn handover_size(workers: usize) -> usize {
+    let (limit, mut group) = (limit("9999/month"), Group::new(1, 10_000));
+    group.nodes[0].slice_bytes = 1;
+    start(&mut group);
+    for worker in 2..2 + workers {
+        start(&mut group);
+        let _ = [take(&mut group, worker, &limit, "ada"), take(&mut group, worker, &limit, &worker.to_string())];
+        leave(&mut group, worker);
+    }
+    group.inputs.push_back((0, Input::Leave));
+    let (mut size, mut calls) = (0, 0);
+    while let Some((_, input)) = group.inputs.front() {
+        if let Input::Received(_, Message { body: Body::Slice { books, .. }, .. }) = input {
+            size += books.len();
+            size += books.iter().flat_map(|(.., book)| book).map(|(_, shares)| shares.len()).sum::<usize>();
+            let operation = Operation::Take { key: key("ada"), cost: 1 };
+            let call = ClusterCall { limit: limit.clone(), now_ms: None, operation };
+            group.next_call += 1;
+            group.inputs.push_back((1, Input::Call(group.next_call, call, u64::MAX)));
+            calls += 1;
+        }
+        group.run(1);
+    }
+    later(&mut group, 100);
+    assert_eq!((group.nodes[0].mode, group.replies.drain(..).count()), (Mode::Left, calls));
+    assert_eq!(used(&mut group, 1, &limit) as usize, workers + calls);
+    size
+}
+
+#[test]
+fn a_handover_under_traffic_grows_linearly_with_the_exited_members() {
+    let [small, large] = [20, 40].map(handover_size);
+    assert!(large <= 2 * small, "{small} for 20 workers, {large} for 40");
+}

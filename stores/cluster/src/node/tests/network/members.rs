@@ -1,0 +1,42 @@
+//! The membership of the simulated cluster as a whole.
+
+use super::Network;
+use crate::node::Input;
+
+impl Network {
+    /// Returns the processes that run and are not leaving.
+    pub(crate) fn staying(&self) -> Vec<usize> {
+        let mut members = self.alive();
+        members.retain(|at| self.runs(*at) && !self.processes[*at].node.is_leaving);
+        members
+    }
+
+    /// Runs until all running processes have joined one leader, which has all their books.
+    pub(crate) fn settle(&mut self) {
+        for _ in 0..200 {
+            // Each wait draws a number, so that the seeds in regression tests keep their meaning.
+            self.random.next();
+            self.run_until(self.now_ms + 70);
+            let running = self.processes.iter().filter(|process| process.is_alive && !process.is_paused);
+            let nodes: Vec<_> = running.map(|process| &process.node).collect();
+            let Some(leader) = nodes.iter().find(|node| node.decides_at_once()) else { continue };
+            if nodes.iter().all(|node| {
+                let has_joined = node.id == leader.id || leader.peers.session_of(node.id) == Some(node.session);
+                has_joined && node.leader() == Some(leader.id) && !node.is_leaving && node.handover.is_none()
+            }) {
+                return;
+            }
+        }
+        panic!("the cluster does not settle");
+    }
+
+    /// Tells everyone which processes have exited, as their closed ports do after a partition.
+    pub(crate) fn report_exits(&mut self) {
+        let exited: Vec<_> = self.processes.iter().filter(|it| !it.is_alive).map(|it| it.node.id).collect();
+        for process in self.alive() {
+            for id in &exited {
+                self.input(process, Input::Ended(*id));
+            }
+        }
+    }
+}
