@@ -157,6 +157,8 @@ test-deploys: ## The stores while their clocks jump or the process is frozen, an
 test-leases: ## Python, Node.js and C workers share a concurrency limit, while some are killed
 test-databases: ## The examples of your own database, on SQLite, MariaDB and Memcached
 test-proxies: ## The manual's limits behind nginx, and with the headers of hosting platforms
+test-logins: ## The login examples in Python and JavaScript, on the real frameworks and authentication libraries
+test-logins-compiled: ## The same table for the logins in Go, Java and Rust
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
 
 ##@ The burst tests, which need an idle machine. `make test-all` runs them last

@@ -29,7 +29,7 @@ updates:
   - package-ecosystem: npm
     directories:
       [/benches/javascript, /node/build, /node/test, /node/test/packaging, /node/test/runtimes, /site,
-       /tests/databases, /tests/peers/javascript]
+       /tests/databases, /tests/logins, /tests/peers/javascript]
     schedule: { interval: monthly }
     ignore:
       # Major versions are held for Node.js 20, Express 4 and TypeDoc. `make test-latest` covers newer frameworks.

@@ -93,6 +93,7 @@ BUILDS = {
     "build-peers": build(npm_ci("", "for-tests", directory="tests/peers/javascript"), needs="node"),
     # better-sqlite3 comes with its binaries, but npm would run node-gyp.
     "build-databases": build(npm_ci("--ignore-scripts", "for-tests", directory="tests/databases"), needs="node"),
+    "build-logins": build(npm_ci("--legacy-peer-deps", "for-tests", directory="tests/logins"), needs="node"),
     "build-runtimes": build(npm_ci("--include=dev", "for-tests", directory="node/test/runtimes"), needs="node"),
     # The addon as it is published. With glibc, Zig links it against an old version.
     "build-addon": build(
@@ -206,6 +207,15 @@ REST = {
         "build-wheel build-venv-all build-npm",
         "nginx redis-server",
         linux_only=True,
+    ),
+    "test-logins": Step(
+        NO_EXTRA_CAS + pytest("../tests/logins -m 'not compiled'"),
+        "build-wheel build-venv-all build-npm build-logins",
+        "redis-server",
+        linux_only=True,
+    ),
+    "test-logins-compiled": over_c(
+        pytest("../tests/logins -m compiled"), "go pkg-config javac maven redis-server", "build-venv build-examples"
     ),
     "test-wasi": Step(
         f"export COMMAND_BUILD=wasm; {node_test('packaging/command.test.mjs')}", "build-npm-archives build-wasi"
@@ -363,7 +373,7 @@ CHECK = {
         f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
         "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
         "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys tests/leases tests/peers/python
-        "$BIN/ruff" check --quiet tests/databases tests/recovery tests/proxies
+        "$BIN/ruff" check --quiet tests/databases tests/recovery tests/proxies tests/logins
         MYPYPATH=scripts:python/tests/startup "$BIN/mypy" --strict --follow-imports silent \
             --cache-dir "$CARGO_TARGET_DIR/python/mypy-proxies" tests/proxies/*.py
         MYPYPATH=python:scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" \

@@ -36,7 +36,8 @@ ENVIRONMENT = {
 }
 # What the examples of the page need beside it.
 AROUND = """
-func login(w http.ResponseWriter, r *http.Request) {}
+func createReport(w http.ResponseWriter, r *http.Request) {}
+func isValid(name, password string) bool { return false }
 """
 
 
@@ -56,7 +57,7 @@ def programs(page: str) -> list[str]:
     outside = [block for block in blocks if block.startswith("func ")]
     inside = [block for block in blocks if block not in whole + outside]
     body = "\n".join([*outside, "func main() {", *inside, "}", AROUND])
-    known = {"context", "errors", "fmt", "log", "net/http", "ratelimit", "ratelimit/web", "time"}
+    known = {"context", "errors", "fmt", "log", "net/http", "ratelimit", "ratelimit/web", "strings", "time", "unicode/utf8"}
     used = [path for path in sorted(known) if re.search(rf"\b{path.split('/')[-1]}\.", body)]
     return [*whole, "\n".join(["package main", "import (", *(f'"{path}"' for path in used), ")", body])]
 
@@ -107,7 +108,7 @@ class GoModule(unittest.TestCase):
             # Without a cached result, which does not know the library.
             print(run("go", "test", "-count=1", "./...", RATELIMIT_TEST_POSTGRES=url))
 
-    def test_logins_are_limited_under_echo_gin_and_chi(self) -> None:
+    def test_routes_are_limited_under_echo_gin_and_chi(self) -> None:
         if missing := [package for path, package in ROUTERS.items() if not (DEBIAN_GOPATH / "src" / path).is_dir()]:
             print(f"NOT RUN: the tests with Echo, gin and chi, which need Debian's {' '.join(missing)}")
             self.skipTest("a router is missing")

@@ -61,7 +61,10 @@ PROJECT = f"""
   </dependencies>
 </project>
 """
-IMPORTS = ["jakarta.servlet.*", "java.nio.file.Path", "java.time.*", "java.util.List", "ratelimit.*", "ratelimit.web.*"]
+IMPORTS = [
+    *["jakarta.servlet.*", "jakarta.servlet.http.*", "java.io.IOException", "java.nio.file.Path"],
+    *["java.text.Normalizer", "java.time.*", "java.util.*", "ratelimit.*", "ratelimit.web.*"],
+]
 
 
 def run(*command: str | Path, cwd: Path = HERE) -> str:
@@ -100,7 +103,7 @@ def programs(page: str) -> dict[str, str]:
     whole = {found[1]: block for block in blocks if (found := re.search(r"^public class (\w+)", block, re.MULTILINE))}
     parts = [block for block in blocks if block not in whole.values()]
     body = "\n".join(block for block in parts if "context." not in block)
-    # RateLimitFilterTest runs a copy of these in Tomcat.
+    # RateLimitFilterTest and tests/logins run these in Tomcat.
     web = "\n".join(block for block in parts if "context." in block)
     imports = "\n".join(f"import {name};" for name in IMPORTS)
     main = f"class Examples {{ public static void main(String[] arguments) throws Exception {{\n{body}}} }}"

@@ -1,40 +1,69 @@
-"""A Django login. After five failures, the next attempt locks the user out for 15 minutes in all workers.
+"""A Django authentication backend. After five failures, it locks an account at that address for 15 minutes.
 
-REDIS_URL=redis://localhost gunicorn --workers 4 lockout:app
-curl -i -d 'name=ada&password=wrong' http://127.0.0.1:8000/login
+It covers all that calls `authenticate`, such as the admin, `LoginView` and REST framework. Put it beside manage.py,
+set REDIS_URL, and add these settings:
+
+    AUTHENTICATION_BACKENDS = ["lockout.LockoutBackend", "django.contrib.auth.backends.ModelBackend"]
+    MIDDLEWARE += ["ratelimit.web.django.RateLimitMiddleware"]  # Turns a denial into a 429.
+
+With two backends, `login` after a sign-up needs `backend="django.contrib.auth.backends.ModelBackend"`. In tests, use
+`client.force_login`, because `client.login` passes no request.
 """
 
 import os
 import unicodedata
+from typing import Any
 
 from django.conf import settings
-from django.core.wsgi import get_wsgi_application
-from django.http import HttpRequest, HttpResponse
-from django.urls import path
-from django.utils.crypto import constant_time_compare
+from django.contrib.auth import get_user_model
+from django.contrib.auth.backends import BaseBackend, ModelBackend
+from django.core.exceptions import ImproperlyConfigured, PermissionDenied
+from django.http import HttpRequest
 
-from ratelimit.web import RateLimit, by_ip
+from ratelimit import RateLimited, check_all
+from ratelimit.web import Limits, by_ip
 
-settings.configure(ALLOWED_HOSTS=["127.0.0.1", "localhost"], ROOT_URLCONF=__name__)
-
-failures = RateLimit(
-    "sliding 5/10m",
-    # The name as Django's login form normalizes it. With the name alone, anyone could lock the real user out.
-    key=[by_ip, lambda request: unicodedata.normalize("NFKC", request.POST.get("name", "").strip())],
-    refund_if=range(200, 400),
-    lockout_ms=15 * 60_000,
-    name="login",
-    store=os.environ["REDIS_URL"],
-    on_store_error="local",  # Keeps limiting in each worker if Redis is down.
-)
+client_ip = by_ip()  # Behind a proxy, add the setting from docs/guides/proxies.md.
+limits = Limits(key=client_ip, store=os.environ["REDIS_URL"], on_store_error="local")
 
 
-@failures.django
-def login(request: HttpRequest) -> HttpResponse:  # A real project calls django.contrib.auth.authenticate here.
-    if request.POST.get("name") == "ada" and constant_time_compare(request.POST.get("password", ""), "correct horse"):
-        return HttpResponse("hello")
-    return HttpResponse("wrong name or password", status=401)
+class LockoutBackend(BaseBackend):
+    """Limits the password checks of `ModelBackend`. A subclass of that would inherit an unlimited `aauthenticate`."""
 
+    def __init__(self) -> None:
+        # An earlier backend would accept a right guess during a lockout, and a later one would never be asked.
+        supported = [f"{__name__}.LockoutBackend", "django.contrib.auth.backends.ModelBackend"]
+        if list(settings.AUTHENTICATION_BACKENDS) != supported:
+            raise ImproperlyConfigured(f"AUTHENTICATION_BACKENDS must be {supported}")
 
-urlpatterns = [path("login", login)]
-app = get_wsgi_application()
+    def authenticate(self, request: HttpRequest | None, **credentials: Any) -> Any:
+        """Returns the user. Raises `PermissionDenied` for wrong credentials, and `RateLimited` over a limit."""
+        if request is None:
+            raise ImproperlyConfigured("LockoutBackend needs the client's address: call authenticate(request, ...)")
+        user_model: Any = get_user_model()
+        field = "username" if "username" in credentials else user_model.USERNAME_FIELD
+        if field not in credentials:
+            raise ImproperlyConfigured(f"LockoutBackend needs a user name: call authenticate(request, {field}=...)")
+        name = credentials[field]
+        # Normalizing a huge name can take seconds.
+        if not isinstance(name, str) or len(name) > 256:
+            raise PermissionDenied
+
+        address = client_ip(request)
+        key = (address, unicodedata.normalize("NFKC", name).strip().lower())
+        per_address = limits.shared("sliding 20/10m", name="login-address")
+        per_account = limits.shared("sliding 5/10m", name="login-account", lockout_ms=900_000)
+        # Basic authentication sends right passwords in parallel. Without a queue, they would start a lockout.
+        with limits.concurrency(1, name="login-queue").hold(key, timeout=10):
+            attempt = check_all((per_address, address), (per_account, key))
+            if attempt.refusal is not None:
+                raise RateLimited(attempt.refusal, address)
+            user = ModelBackend().authenticate(request, **credentials)
+            if user is None:
+                raise PermissionDenied  # After None, Django would go on to the unlimited ModelBackend.
+            attempt.cancel()
+            return user
+
+    def get_user(self, user_id: Any) -> Any:
+        """Returns the user of a session that began with this backend."""
+        return ModelBackend().get_user(user_id)

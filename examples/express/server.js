@@ -1,4 +1,4 @@
-// An Express service with three limits.
+// An Express service with three limits. For a login, see docs/guides/login.md.
 //
 // Run `make npm` in the project. Then start it here:
 //     npm install ../../target/npm/*.tgz
@@ -18,11 +18,10 @@ const app = express();
 // Each client may send 100 requests a minute.
 app.use(rateLimit("100/minute", { ...common, name: "site" }));
 
-// Only failed logins count: a successful one is refunded.
-const logins = rateLimit("sliding 5/minute", { ...common, name: "login", refundIf: (status) => status < 400 });
-app.post("/login", logins, express.json(), (request, response) => {
-  const isRight = request.body?.password === "open sesame";
-  response.status(isRight ? 200 : 401).json({ welcome: isRight });
+// Of those, 5 may create a report.
+const reports = rateLimit("sliding 5/minute", { ...common, name: "reports" });
+app.post("/reports", reports, (_, response) => {
+  response.json({ queued: true });
 });
 
 // Each API key may send a burst of 10 requests, and 1 per second after that.

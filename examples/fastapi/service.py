@@ -1,4 +1,4 @@
-"""A FastAPI service with limits by IP address, by the account's plan, and on failed logins.
+"""A FastAPI service with limits by IP address and by the account's plan. For a login, see docs/guides/login.md.
 
 Install this package (see Install in README.md of the project), then:
 
@@ -6,7 +6,6 @@ pip install fastapi uvicorn
 uvicorn service:app
 
 curl -i -H 'X-API-Key: key-of-ada' http://127.0.0.1:8000/items
-curl -i -X POST 'http://127.0.0.1:8000/login?name=ada&password=wrong'
 """
 
 import os
@@ -29,7 +28,6 @@ class Account(NamedTuple):
 
 
 ACCOUNTS = {"key-of-ada": Account("ada", "free"), "key-of-bob": Account("bob", "paid")}
-PASSWORDS = {"ada": "correct horse"}
 PLANS = {"free": limits.limit("5/minute", name="free"), "paid": limits.limit("1000/minute", name="paid")}
 
 
@@ -43,26 +41,11 @@ async def authenticate(request: Request, x_api_key: Annotated[str, Header()]) ->
 by_plan = limits.limit(
     lambda request: PLANS[request.state.account.plan], key=lambda request: request.state.account.name, name="plan"
 )
-# Three failed logins per hour for each name and IP address. Successful logins are refunded.
-failed_logins = limits.limit(
-    "sliding 3/hour",
-    key=[client_ip, lambda request: request.query_params.get("name")],
-    refund_if=lambda status: status < 400,
-    name="failed-logins",
-)
 
 app = FastAPI()
 app.add_middleware(RateLimitMiddleware, limit=limits.limit("300/minute", name="address"))
 # Added last, so it is outermost and 429 responses get CORS headers too.
 app.add_middleware(CORSMiddleware, allow_origins=["https://shop.example"], expose_headers=["RateLimit", "Retry-After"])
-
-
-@app.post("/login", dependencies=[failed_logins.fastapi()])
-async def log_in(name: str, password: str) -> str:
-    """Responds with 401 to a wrong password."""
-    if PASSWORDS.get(name) != password:
-        raise HTTPException(401, "wrong name or password")
-    return f"welcome {name}"
 
 
 @app.get("/items", dependencies=[Depends(authenticate), by_plan.fastapi()])

@@ -1,4 +1,4 @@
-// A Hono service on Node.js with three limits.
+// A Hono service on Node.js with limits on the site, on a route and on failed logins.
 //
 // Run `make npm` in the project. Then start it here:
 //     npm install ../../target/npm/*.tgz
@@ -6,14 +6,13 @@
 import { serve } from "@hono/node-server";
 import { Hono } from "hono";
 import { cors } from "hono/cors";
+import { checkAll, shared } from "ratelimit-rs";
 import { byIp, rateLimit } from "ratelimit-rs/hono";
 
-// All limits have this configuration. Without REDIS_URL, each process counts in memory.
-const common = {
-  key: byIp(), // Behind a proxy, add the setting from docs/guides/proxies.md.
-  store: process.env.REDIS_URL,
-  onStoreError: "local",
-};
+const clientIp = byIp(); // Behind a proxy, add the setting from docs/guides/proxies.md.
+// Without REDIS_URL, each process counts in memory.
+const storage = { store: process.env.REDIS_URL ?? "memory://", onStoreError: "local" };
+const common = { ...storage, key: clientIp };
 
 const app = new Hono();
 
@@ -23,12 +22,28 @@ app.use(cors());
 // Each client may send 100 requests a minute.
 app.use(rateLimit("100/minute", { ...common, name: "site" }));
 
-// Only failed logins count: a successful one is refunded.
-const logins = rateLimit("sliding 5/minute", { ...common, name: "login", refundIf: (status) => status < 400 });
-app.post("/login", logins, async (context) => {
-  const { password } = await context.req.json();
-  const isRight = password === "open sesame";
-  return context.json({ welcome: isRight }, isRight ? 200 : 401);
+// In 10 minutes, each client may fail to log in 20 times, and 5 times for any one account.
+const perAddress = shared("sliding 20/10m", { ...storage, name: "login-address" });
+const perAccount = shared("sliding 5/10m", { ...storage, name: "login-account" });
+
+async function isValid(name, password) {
+  return password === "correct horse"; // Your password check.
+}
+
+app.post("/login", async (context) => {
+  const address = clientIp(context);
+  const { username, password } = await context.req.json();
+  // Normalizing a huge name can take seconds.
+  if (typeof username !== "string" || username.length > 256) return context.text("invalid name", 400);
+  const account = username.normalize("NFKC").trim().toLowerCase();
+  const attempt = await checkAll([[perAddress, address], [perAccount, [address, account]]]);
+  if (!attempt.allowed) {
+    const headers = { "retry-after": String(Math.ceil(attempt.refusal.retryAfterMs / 1000)) };
+    return context.text("too many failed logins", 429, headers);
+  }
+  if (!(await isValid(username, password))) return context.text("wrong name or password", 401);
+  await attempt.cancel(); // A successful login does not count.
+  return context.text("welcome");
 });
 
 const searches = rateLimit("bucket 10 + 1/s", { ...common, name: "search" });

@@ -10,17 +10,13 @@ import { rateLimit } from "ratelimit-rs/fetch";
 
 // Create limits at module level. Inside the handler, each request would get fresh counters.
 const site = rateLimit("100/minute", { name: "site" });
-const logins = rateLimit("sliding 5/minute", { name: "login", refundIf: (status) => status < 400 });
+const reports = rateLimit("sliding 5/minute", { name: "reports" });
 
-const login = logins(async (request) => {
-  const { password } = await request.json();
-  const isRight = password === "open sesame";
-  return Response.json({ welcome: isRight }, { status: isRight ? 200 : 401 });
-});
+const createReport = reports(() => Response.json({ queued: true }));
 
 export default {
   fetch: site((request) => {
     const { pathname } = new URL(request.url);
-    return pathname === "/login" ? login(request) : Response.json({ hello: "world" });
+    return pathname === "/reports" ? createReport(request) : Response.json({ hello: "world" });
   }),
 };

@@ -195,23 +195,23 @@ def program_of_guide(fence: str) -> str:
 
 @on_mariadb
 def test_the_express_program_of_the_guide(project: Project) -> None:
-    program = program_of_guide("javascript").replace('name: "login"', 'name: "express", deadlineMs: 120_000')
+    program = program_of_guide("javascript").replace('name: "reports"', 'name: "express", deadlineMs: 120_000')
     requests = """const server = app.listen(0, "127.0.0.1", async () => {
-        const url = `http://127.0.0.1:${server.address().port}/login`;
+        const url = `http://127.0.0.1:${server.address().port}/reports`;
         for (let i = 0; i < 6; i++) console.log(String((await fetch(url, { method: "POST" })).status));
         process.exit();
     })"""
-    assert project.run("knex", program.replace("app.listen(8000)", requests)).split() == ["401"] * 5 + ["429"]
+    assert project.run("knex", program.replace("app.listen(8000)", requests)).split() == ["200"] * 5 + ["429"]
     assert len(project.keys("rl1:express")) == 1
 
 
 @on_mariadb
 def test_the_fastapi_program_of_the_guide(project: Project) -> None:
-    program = program_of_guide("py").replace('name="login"', 'name="fastapi", deadline_ms=120_000')
+    program = program_of_guide("py").replace('name="reports"', 'name="fastapi", deadline_ms=120_000')
     requests = """if True:
         from fastapi.testclient import TestClient
         client = TestClient(app, client=("192.0.2.1", 1))
-        print(*(client.post("/login").status_code for _ in range(6)))
+        print(*(client.post("/reports").status_code for _ in range(6)))
     """
-    assert project.run("sqlalchemy", program + requests).split() == ["401"] * 5 + ["429"]
+    assert project.run("sqlalchemy", program + requests).split() == ["200"] * 5 + ["429"]
     assert len(project.keys("rl1:fastapi")) == 1

@@ -2,6 +2,8 @@
 //!
 //! Readers see an example as they would write it. A doc test that uses `?` must end in a typed `Ok`, so that line is
 //! put in here.
+//!
+//! It also copies the login of the Rust page for the example `login_server`.
 
 use std::error::Error;
 use std::fmt::Write;
@@ -28,7 +30,18 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
     }
     fs::write(Path::new(&env::var("OUT_DIR")?).join("pages.rs"), modules)?;
+    let page = fs::read_to_string(root.join("docs/languages/rust.md"))?;
+    let login = login_of(&page).ok_or("docs/languages/rust.md has no login that ends in `async fn is_valid`")?;
+    fs::write(Path::new(&env::var("OUT_DIR")?).join("login.rs"), login)?;
     Ok(())
+}
+
+/// Returns the page's login without its password check, and with a deadline that a busy machine does not reach.
+fn login_of(page: &str) -> Option<String> {
+    let (_, section) = page.split_once("## Protect a login")?;
+    let (_, block) = section.split_once("```rust")?;
+    let (code, _) = block.split_once("async fn is_valid")?;
+    Some(code.replace("Options::new()", "Options::new().deadline(std::time::Duration::from_secs(60))"))
 }
 
 /// Returns the Markdown files of a folder.

@@ -13,6 +13,10 @@ FASTAPI_ROUTE = """
 async def show_key(request: Request) -> str:
     return client_ip(request)
 """
+EXPRESS_SETUP = """import { rateLimit } from "ratelimit-rs/express";
+const common = { ...storage, key: clientIp };
+export const app = express();
+"""
 EXPRESS_ROUTE = 'app.get("/key", (request, response) => response.json(clientIp(request)));\n'
 
 
@@ -20,7 +24,7 @@ def recipes(language: str) -> list[str]:
     """Returns the limits, outermost first, with addresses that a test can connect from."""
     ban = block("recipes.md", "Ban a client", language)
     denylist = block("recipes.md", "Deny some addresses", language)
-    # The login guide has the same configuration, which comes before the last blank line.
+    # The login guide's configuration replaces the one before the last blank line.
     _, site = block("recipes.md", "Multiple processes", language).rsplit("\n\n", 1)
     return [
         changed(ban, {"203.0.113.9": BANNED}),
@@ -42,10 +46,12 @@ def in_fastapi(setting: Setting, redis_url: str) -> str:
 
 def in_express(setting: Setting, redis_url: str) -> str:
     options = f"trustedProxies: {setting.trusted_proxies}, forwardingField: {setting.forwarding_field}"
+    # The login guide has declared these names.
+    declared = {'import { shared } from "ratelimit-rs";': "", "{ key, ...storage }": "{ key }"}
     replacements = {
         "byIp()": f"byIp({{ {options} }})",
         '"redis://127.0.0.1:6379"': f'"{redis_url}", deadlineMs: {LONG_MS}',
-        "const app = express();\n": "export const app = express();\n" + "".join(recipes("js")),
+        "const app = express();\n": EXPRESS_SETUP + changed("".join(recipes("js")), declared),
         "app.listen(8000);\n": EXPRESS_ROUTE,
     }
     return changed(block("login.md", "Limit failed logins", "js"), replacements)

@@ -42,9 +42,12 @@ type Options struct {
 	Cost func(*http.Request) uint64
 	// Skip returns true for requests that are exempt from the limit.
 	Skip func(*http.Request) bool
-	// RefundIf returns true for the response statuses whose requests are refunded. To count only failed logins, refund
-	// a status that only a successful login has. If it panics, there is a warning and no refund. There is no
-	// refund either if the handler panics, or if the client disconnects before the response.
+	// RefundIf returns true for the response statuses whose requests are refunded. If it panics, there is a warning and
+	// no refund. There is no refund either if the handler panics, if the client disconnects before the response, or if
+	// the handler hijacks the connection, as for an accepted WebSocket.
+	//
+	// For a login, call the limiter around the password check instead: see "Protect a login" in the manual
+	// (docs/languages/go.md).
 	//
 	// Inside another limit, it gets the status that the outermost limit sees, even if code between them has replaced the
 	// handler's status, as a batch does.

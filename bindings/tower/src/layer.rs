@@ -229,8 +229,8 @@ impl RateLimitLayer {
         self.set(|settings| settings.on_missing_key = Some(on_missing_key))
     }
 
-    /// Refunds a request if `function` returns true for its response status. To count only failed logins, refund the
-    /// status that only a successful login has.
+    /// Refunds a request if `function` returns true for its response status. For a login, call the limiter around the
+    /// password check instead: see "Protect a login" in the manual (`docs/languages/rust.md`).
     ///
     /// gRPC reports an error with HTTP status 200. If the response has a `grpc-status` header, `function` must also
     /// return true for its HTTP equivalent, such as 401 for `UNAUTHENTICATED`. Trailers are not seen, so an error that

@@ -1,13 +1,14 @@
-//! An API with two limits for each client: 100 requests a minute, and 5 failed logins an hour.
+//! An API with two limits for each client: 100 requests a minute, and 5 reports an hour. For a login, see
+//! docs/languages/rust.md.
 //!
 //! ```console
 //! $ cargo run -p example-axum            # or with an address: 127.0.0.1:3000
 //! $ curl -i localhost:3000/
-//! $ curl -i -X POST localhost:3000/login -H 'authorization: Basic wrong'
+//! $ curl -i -X POST localhost:3000/reports
 //! ```
 
 use axum::Router;
-use axum::http::{HeaderMap, HeaderName, StatusCode};
+use axum::http::{HeaderName, StatusCode};
 use axum::routing::{get, post};
 use ratelimit_tower::{ClientOptions, KeyFrom, OnStoreError, Options, RateLimitLayer};
 use std::error::Error;
@@ -21,22 +22,12 @@ fn app() -> Result<Router, Box<dyn Error>> {
     // Behind a proxy or load balancer, add your platform's setting from docs/guides/proxies.md.
     let by_ip = KeyFrom::ip(&ClientOptions::default())?;
     let site = RateLimitLayer::from_handle(named("site").open_str("100/minute")?, by_ip.clone())?;
-    // Successful logins are refunded, so only failures count.
-    let logins = RateLimitLayer::from_handle(named("login").open_str("sliding 5/hour")?, by_ip)?
-        .refund_if(|status| status.is_success());
-    let login = post(login).route_layer(logins);
+    let reports = RateLimitLayer::from_handle(named("reports").open_str("sliding 5/hour")?, by_ip)?;
+    let create_report = post(|| async { StatusCode::ACCEPTED }).route_layer(reports);
     // CORS goes outside the rate limit, so that scripts on other origins can read denials too.
     let readable = ["retry-after", "ratelimit", "ratelimit-policy"].map(HeaderName::from_static);
     let cors = CorsLayer::new().allow_origin(Any).allow_headers(Any).expose_headers(readable);
-    Ok(Router::new().route("/login", login).route("/", get(|| async { "hello\n" })).layer(site).layer(cors))
-}
-
-/// Accepts one user.
-async fn login(headers: HeaderMap) -> StatusCode {
-    match headers.get("authorization") {
-        Some(given) if given == "Basic YWRhOnNlY3JldA==" => StatusCode::NO_CONTENT,
-        _ => StatusCode::UNAUTHORIZED,
-    }
+    Ok(Router::new().route("/reports", create_report).route("/", get(|| async { "hello\n" })).layer(site).layer(cors))
 }
 
 #[tokio::main]

@@ -52,19 +52,14 @@ impl Drop for Server {
 }
 
 #[test]
-fn logins_that_succeed_cost_nothing_and_the_sixth_failure_is_refused() {
+fn the_sixth_report_is_denied_and_the_site_stays_open() {
     let server = Server::start();
-    let right = "POST /login HTTP/1.1\r\nauthorization: Basic YWRhOnNlY3JldA==";
-    for _ in 0..8 {
-        assert!(server.ask(right).starts_with("HTTP/1.1 204"));
-    }
     for _ in 0..5 {
-        assert!(server.ask("POST /login HTTP/1.1").starts_with("HTTP/1.1 401"));
+        assert!(server.ask("POST /reports HTTP/1.1").starts_with("HTTP/1.1 202"));
     }
-    let refused = server.ask("POST /login HTTP/1.1");
-    assert!(refused.starts_with("HTTP/1.1 429") && refused.contains("\"violated-policies\":[\"login\"]"), "{refused}");
-    assert!(refused.contains("\r\nratelimit-policy: \"site\";q=100;w=60, \"login\";q=5;w=3600\r\n"), "{refused}");
-    assert!(server.ask(right).starts_with("HTTP/1.1 429"), "after too many failures a right password does not help");
+    let denied = server.ask("POST /reports HTTP/1.1");
+    assert!(denied.starts_with("HTTP/1.1 429") && denied.contains("\"violated-policies\":[\"reports\"]"), "{denied}");
+    assert!(denied.contains("\r\nratelimit-policy: \"site\";q=100;w=60, \"reports\";q=5;w=3600\r\n"), "{denied}");
     let hello = server.ask("GET / HTTP/1.1");
     assert!(hello.ends_with("\r\n\r\nhello\n") && hello.contains("\r\nratelimit: \"site\";a="), "{hello}");
 }
@@ -74,11 +69,11 @@ fn scripts_on_other_sites_can_read_refusals_and_preflights_cost_nothing() {
     let server = Server::start();
     let origin = "origin: https://example.com";
     for _ in 0..200 {
-        let preflight = format!("OPTIONS /login HTTP/1.1\r\n{origin}\r\naccess-control-request-method: POST");
+        let preflight = format!("OPTIONS /reports HTTP/1.1\r\n{origin}\r\naccess-control-request-method: POST");
         assert!(server.ask(&preflight).starts_with("HTTP/1.1 200"));
     }
-    for status in [401, 401, 401, 401, 401, 429] {
-        let answer = server.ask(&format!("POST /login HTTP/1.1\r\n{origin}"));
+    for status in [202, 202, 202, 202, 202, 429] {
+        let answer = server.ask(&format!("POST /reports HTTP/1.1\r\n{origin}"));
         assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{answer}");
         assert!(answer.contains("\r\naccess-control-allow-origin: *\r\n"), "{answer}");
         assert!(answer.contains("\r\naccess-control-expose-headers: retry-after,ratelimit,ratelimit-policy\r\n"));

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
@@ -15,36 +15,37 @@ const folder = join(modules, ".examples");
 cpSync(join(import.meta.dirname, "../../../examples"), folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Logs in, rightly and wrongly: only failures count. */
-async function expectLimits(ask) {
-  const login = async (password) => (await ask("/login", {
-    method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ password }),
-  })).status;
+const read = (file) => readFileSync(join(folder, file), "utf8");
+
+/** Checks the limit of a route, and that of the site. tests/logins has the logins. */
+async function expectLimits(ask, method, path, limit) {
   const statuses = [];
-  for (const password of [...Array(7).fill("open sesame"), ...Array(6).fill("guess")]) statuses.push(await login(password));
-  assert.deepEqual(statuses, [...Array(7).fill(200), ...Array(5).fill(401), 429]);
+  for (let call = 0; call <= limit; call++) statuses.push((await ask(path, { method })).status);
+  assert.deepEqual(statuses, [...Array(limit).fill(200), 429]);
   const { headers } = await ask("/", {});
   assert.match(headers.get("ratelimit"), /^"site";a=\d+;/);
 }
 
-for (const name of ["express", "fastify", "hono"]) {
-  test(`the example for ${name} counts failed logins only`, async () => {
+const ROUTES = { express: ["POST", "/reports", 5], fastify: ["GET", "/search", 10], hono: ["GET", "/search", 10] };
+
+for (const [name, route] of Object.entries(ROUTES)) {
+  test(`the example for ${name} limits a route and the site`, async () => {
+    // No bucket may refill during the test.
+    writeFileSync(join(folder, name, "server.js"), read(`${name}/server.js`).replace("1/s", "1/day"));
     const env = { ...process.env, PORT: "0" };
     const server = spawn(process.execPath, ["server.js"], { cwd: join(folder, name), env, stdio: ["ignore", "pipe", "inherit"] });
     try {
       const [line] = await once(createInterface(server.stdout), "line");
       const address = line.replace("listening on ", "");
-      await expectLimits((path, options) => fetch(address + path, options));
+      await expectLimits((path, options) => fetch(address + path, options), ...route);
     } finally {
       server.kill();
     }
   });
 }
 
-const read = (file) => readFileSync(join(folder, file), "utf8");
-
-test("the example for a worker counts failed logins only", async (context) => {
-  await expectLimits((await startWorker(context, read("worker/worker.js"))).fetch);
+test("the example for a worker limits a route and the site", async (context) => {
+  await expectLimits((await startWorker(context, read("worker/worker.js"))).fetch, "POST", "/reports", 5);
 });
 
 test("the example for Durable Objects goes on counting after a restart", async (context) => {

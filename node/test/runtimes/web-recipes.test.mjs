@@ -1,6 +1,5 @@
 // Runs each web recipe of the pages, and sends requests until one is denied.
 import { createAdaptorServer } from "@hono/node-server";
-import { Body, Controller, Module, Post, UnauthorizedException, UseGuards } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -20,17 +19,14 @@ import "./recipes-ban.mjs";
 import { ATTACHING, PASTED } from "./recipes-by-task.mjs";
 import "./recipes-in-outage.mjs";
 import {
-  WEB, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, post, redis, sections,
+  WEB, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, redis, sections,
   serve, withCommon, write,
 } from "./recipes.mjs";
-import { stopwatch } from "../support/time.mjs";
 import { startWorker } from "./workerd.mjs";
 
 const QUICK_START = "docs/quickstart/javascript.md";
+// tests/logins runs this page.
 const LOGIN = "docs/guides/login.md";
-
-const guess = (address, username = "ada") => from(address, { username, password: "guess" });
-const RIGHT = { username: "ada", password: "correct horse" };
 
 const YOURS = `import { type ExecutionContext, Module } from "@nestjs/common";
 ${withCommon("", "nest").replace("const common", "export const common").replace(/^};/m, "} as const;")}
@@ -80,8 +76,8 @@ const FRAMEWORKS = {
     await limits(second, "/", 0, from(client));
   }),
   Hono: onTwoInstances(async (first, second, client) => {
-    await limits(first, "/login", 5, from(client, {}));
-    await limits(second, "/login", 0, from(client, {}));
+    await limits(first, "/uploads", 5, from(client, {}));
+    await limits(second, "/uploads", 0, from(client, {}));
     await limits(second, "/", 95, from(client));
   }),
   "Workers, Deno and Bun"(_, code) {
@@ -142,53 +138,12 @@ const PLANS = {
   },
 };
 
-const LOGINS = {
-  async "Limit failed logins"(context, code) {
-    const [app, other] = [await serve(context, code), await serve(context, code)];
-    await passes(app, "/login", 6, from("203.0.113.1", RIGHT));
-    await limits(app, "/login", 5, guess("203.0.113.1"));
-    await limits(other, "/login", 0, guess("192.0.2.1, 203.0.113.1"));
-    await limits(other, "/login", 5, guess("203.0.113.2"));
-  },
-  async "Refund only successful logins"(context, code) {
-    const app = await serve(context, codeOf(`${LOGIN}#Limit failed logins`) + code);
-    const send = async (password) => {
-      const request = { method: "POST", body: new URLSearchParams({ password }), redirect: "manual" };
-      return (await fetch(`http://127.0.0.1:${app.port}/session`, request)).status;
-    };
-    for (const password of [...Array(6).fill(RIGHT.password), ..."abcde"]) assert.equal(await send(password), 302);
-    assert.equal(await send("f"), 429);
-
-    const rules = [...sections.get(`${LOGIN}#Refund only successful logins`).matchAll(/`(refundIf: .*)` \|$/gm)];
-    assert.equal(rules.length, 2);
-    for (const [[, rule], wrong] of [[rules[0], 401], [rules[1], 200]]) {
-      const form = await serve(context, `app.use(rateLimit("sliding 2/day", { ${rule} }),
-        (request, response) => response.sendStatus(Number(request.query.status)));`);
-      await passes(form, "/?status=302", 3);
-      await limits(form, `/?status=${wrong}`, 2);
-    }
-  },
-  async "Lock out"(context, code) {
-    const app = await serve(context, codeOf(`${LOGIN}#Limit failed logins`) + code);
-    await passes(app, "/signin", 6, from("203.0.113.3", RIGHT));
-    const seconds = stopwatch();
-    await limits(app, "/signin", 5, guess("203.0.113.3", "Ada"));
-    const retryAfter = (await app.ask("/signin", from("203.0.113.3", RIGHT))).headers["retry-after"];
-    assert.ok(retryAfter <= 900 && retryAfter >= 900 - seconds(), retryAfter);
-    await limits(app, "/signin", 0, guess("203.0.113.3", "\uff41da "));
-    await passes(app, "/signin", 1, from("203.0.113.4", RIGHT));
-    for (const name of ["bob", "eve", "joe"]) await limits(app, "/signin", 5, guess("203.0.113.3", name));
-    await limits(app, "/signin", 0, guess("203.0.113.3", "kim"));
-  },
-};
-
 const TESTS = "docs/guides/tests.md";
 
 /** The check of each section, by page and title. */
 const RECIPES = {
   [QUICK_START]: { "Share the limit through Redis": sharesLimit(5) },
   [WEB]: { ...FRAMEWORKS, ...ATTACHING },
-  [LOGIN]: LOGINS,
   "docs/guides/plans.md": PLANS,
   [TESTS]: {
     "Reset or disable limits": (_, code) => passesAsTests(`${code}
@@ -221,7 +176,7 @@ async function byDefault(context, code) {
 
 const isPasted = (id) => RECIPE_PAGES.includes(id.split("#")[0]);
 const checks = new Map([
-  ...[...sections.keys()].filter((id) => codeOf(id) !== "" && !isPasted(id)).map((id) => [id, byDefault]),
+  ...[...sections.keys()].filter((id) => codeOf(id) !== "" && !isPasted(id) && !id.startsWith(LOGIN)).map((id) => [id, byDefault]),
   ...Object.entries(RECIPES).flatMap(([page, all]) => Object.entries(all).map(([title, check]) => [`${page}#${title}`, check])),
 ]);
 
@@ -229,7 +184,7 @@ for (const [id, check] of checks) {
   test(`${id} works without a warning`, async (context) => {
     seen.peer = "10.0.0.1";
     const code = codeOf(id);
-    const needsCommon = !id.startsWith(LOGIN) && /\bcommon\b/.test(code) && !/const common|common \} from/.test(code);
+    const needsCommon = /\bcommon\b/.test(code) && !/const common|common \} from/.test(code);
     await check(context, needsCommon ? withCommon(code) : code);
     expectWarnings();
   });
@@ -281,27 +236,6 @@ test("the recipes that read the address work in a worker without nodejs_compat",
   }
 });
 
-test("the login's limits refund the 201 with which Nest answers a right password", async (context) => {
-  const code = (codeOf(`${LOGIN}#Limit failed logins`) + codeOf(`${LOGIN}#Lock out`)).replace(/^app\.post.*/gm, "");
-  const { logins, perAddress, perAccount } = await load(code.replace("rs/express", "rs/nest"), "logins, perAddress, perAccount");
-  class Accounts {
-    logIn(password) {
-      if (password !== RIGHT.password) throw new UnauthorizedException();
-    }
-  }
-  const method = Object.getOwnPropertyDescriptor(Accounts.prototype, "logIn");
-  for (const decorate of [Post("login"), UseGuards(logins, perAddress, perAccount)]) decorate(Accounts.prototype, "logIn", method);
-  Body("password")(Accounts.prototype, "logIn", 0);
-  Controller()(Accounts);
-  class App {}
-  Module({ controllers: [Accounts] })(App);
-  const app = await served(context, (await (await NestFactory.create(App, { logger: false })).init()).getHttpServer());
-  seen.peer = "10.0.0.1";
-  assert.equal(await next(app, "/login", 20, from("203.0.113.201", RIGHT)), 201);
-  await limits(app, "/login", 5, guess("203.0.113.201"));
-  expectWarnings();
-});
-
 test("Fastify accepts the schema of the 429, and keeps the denial's body", async (context) => {
   const app = await serve(context, `import Fastify from "fastify";
     import { rateLimit } from "ratelimit-rs/fastify";
@@ -312,17 +246,15 @@ test("Fastify accepts the schema of the 429, and keeps the denial's body", async
   assert.equal(JSON.parse((await app.ask("/")).body).status, 429);
 });
 
-for (const [id, path] of [[`${QUICK_START}#Share the limit through Redis`, "/"], [`${LOGIN}#Limit failed logins`, "/login"]]) {
-  test(`${id} keeps limiting while Redis is down`, async (context) => {
-    const own = await startRedis();
-    context.after(() => own.server.kill("SIGKILL"));
-    const app = await serve(context, codeOf(id).replace(redis.url, own.url));
-    const allows = (peer, count) => ((seen.peer = peer), limits(app, path, count, post({ password: "guess" })));
-    await allows("203.0.113.1", 5);
-    own.server.kill("SIGKILL");
-    await once(own.server, "exit");
-    await allows("203.0.113.2", 5);
-    await allows("203.0.113.1", 0);
-    assert.ok(warnings.some(({ message }) => message.includes("cannot be used, so this process counts alone")));
-  });
-}
+test("the quick start keeps limiting while Redis is down", async (context) => {
+  const own = await startRedis();
+  context.after(() => own.server.kill("SIGKILL"));
+  const app = await serve(context, codeOf(`${QUICK_START}#Share the limit through Redis`).replace(redis.url, own.url));
+  const allows = (peer, count) => ((seen.peer = peer), limits(app, "/", count));
+  await allows("203.0.113.1", 5);
+  own.server.kill("SIGKILL");
+  await once(own.server, "exit");
+  await allows("203.0.113.2", 5);
+  await allows("203.0.113.1", 0);
+  assert.ok(warnings.some(({ message }) => message.includes("cannot be used, so this process counts alone")));
+});

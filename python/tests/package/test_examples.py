@@ -103,11 +103,9 @@ def test_the_example_program_does_what_it_says(capsys: pytest.CaptureFixture[str
     with use_clock(ManualClock()):
         runpy.run_path(str(ROOT / "examples/python-login/login.py"), run_name="__main__")
     assert capsys.readouterr().out.splitlines() == [
-        "200, hello",
-        "401, 2 tries left",
-        "401, 1 tries left",
-        "401, 0 tries left",
-        "429, ada is locked for another 3600 s",
+        *["wrong name or password"] * 5,
+        "try again in 600 s",
+        "welcome",
     ]
 
 

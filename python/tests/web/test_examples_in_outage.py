@@ -12,7 +12,6 @@ from unittest import mock
 
 import flask
 import pytest
-from conftest import PATIENCE_S, Redis
 from fastapi import HTTPException
 from interfaces import call, passed
 from pasted_recipes import Change, Recipe, paste
@@ -59,8 +58,9 @@ def run(page: str, marker: str, **names: Any) -> dict[str, Any]:
 
 def test_a_typo_starts_no_escalating_lockout(down: Outage) -> None:
     page = Page(LOGIN, down.url)
-    page["failures"] = failures = mock.Mock(wraps=down.limiter(page["failures"].policies))
-    attempt = functools.partial(page["is_valid"], "192.0.2.1", "ada")
+    failures = mock.Mock(wraps=down.limiter("sliding 10/day"))
+    page |= {"begin_login": mock.Mock(), "limits": mock.Mock(**{"shared.return_value": failures})}
+    attempt = functools.partial(page["is_valid_with_penalty"], "192.0.2.1", "ada")
     if down.mode == "deny":
         with pytest.raises(ratelimit.RateLimited, match="in 1 s"):
             attempt("typo")
@@ -68,18 +68,6 @@ def test_a_typo_starts_no_escalating_lockout(down: Outage) -> None:
         assert [attempt("typo"), attempt("correct horse")] == [False, True]
     # A block would be resent, and lock the user out once the store is back.
     failures.block.assert_not_called()
-
-
-def test_the_escalating_lockout_still_stops_guesses_when_redis_dies(own_redis: Redis) -> None:
-    page = Page(LOGIN, own_redis.url)
-    page["failures"].ready(PATIENCE_S)
-    page["failures"] = failures = mock.Mock(wraps=page["failures"])
-    own_redis.kill()
-    attempt = functools.partial(page["is_valid"], "192.0.2.1")
-    assert [attempt("ada", word) for word in ["typo"] * 4 + ["correct horse"] * 2] == [False] * 4 + [True] * 2
-    failures.block.reset_mock()
-    assert not any(attempt("eve", "guess") for _ in range(5))
-    failures.block.assert_called_once_with(("192.0.2.1", "eve"), seconds=30)
 
 
 def test_taking_what_is_left_ends_and_keeps_the_limit(down: Outage) -> None:

@@ -153,7 +153,7 @@ def test_a_concurrency_limit(site: Site) -> None:
 
 
 def test_a_view_of_a_flask_extension(page: Page) -> None:
-    assert [passed(page["web"], "/login", method) for method in ("POST", "GET")] == [5, 8]
+    assert [passed(page["web"], "/login", method, 31) for method in ("POST", "GET")] == [30, 31]
     assert page["logins"] in route_limits(page["web"])["POST /login"]
 
 

@@ -103,7 +103,7 @@ def web_page(still_clock: None) -> Page:
     ("app", "GET", "/openapi.json", 100),
     ("app", "POST", "/reports", 5),
     ("web", "GET", "/search", 5),
-    ("web", "POST", "/login", 5),
+    ("web", "POST", "/login", 30),
     ("api", "GET", "/items/1", 10),
     ("api", "GET", "/feed", 60),
 ])  # fmt: skip
@@ -245,10 +245,10 @@ def test_a_manual_clock(load: Load) -> None:
         clock.advance(60_000)
 
 
-def log_in(app: Any, url: str, forwarded_for: str, passwords: list[str], username: str = "ada") -> list[int]:
+def log_in(app: Any, url: str, forwarded_for: str, passwords: list[str]) -> list[int]:
     """Tries each password through a load balancer, and returns the statuses."""
     lines = [("x-forwarded-for", forwarded_for.encode()), ("content-type", b"application/json")]
-    bodies = [json.dumps({"username": username, "password": password}).encode() for password in passwords]
+    bodies = [json.dumps({"username": "ada", "password": password}).encode() for password in passwords]
     return [call(app, url, "POST", peer="10.0.0.1", lines=lines, body=[body]).status for body in bodies]
 
 
@@ -266,45 +266,10 @@ def test_a_login_behind_a_load_balancer(load: Load, own_redis: Redis, outage: Ca
     assert log_in(app, "/login", "203.0.113.1", RIGHT) == [429]
 
 
-def test_a_lockout(load: Load) -> None:
-    page = load(LOGIN)
-    attempt = functools.partial(log_in, page["app"], "/signin")
-    assert attempt("203.0.113.3", RIGHT + WRONG * 5 + RIGHT, "Ada") == [200, *[401] * 5, 429]
-    assert [attempt("203.0.113.3", RIGHT, name) for name in ("ada ", "\uff41da")] == [[429]] * 2
-    assert page["per_account"].limiter.peek(("203.0.113.3", "ada")).retry_after > 14 * 60
-    assert attempt("203.0.113.4", RIGHT) == [200]
-    assert [attempt("203.0.113.3", WRONG, f"user{number}") for number in range(16)] == [[401]] * 15 + [[429]]
-    assert [call(page["app"], "/signin", "POST", body=[body]).status for body in (b"", b"[]", b"{}")] == [422] * 3
-
-
 @pytest.mark.parametrize("interface", INTERFACES)
-@pytest.mark.parametrize(("name", "option", "right", "wrong"), [
-    (LOGIN, "refund_if=lambda status: status <", 200, 401),
-    (MIGRATING, "refund_if=lambda status: status ==", 200, 401),
-    (LOGIN, "refund_if=[", 302, 200),
-])  # fmt: skip
-def test_only_failed_logins_count(load: Load, interface: str, name: str, option: str, right: int, wrong: int) -> None:
-    limit, sent = load(name).with_option(option), [right] * 3 + [wrong] * 3
+def test_only_failures_count_after_a_migration(load: Load, interface: str) -> None:
+    limit, sent = load(MIGRATING).with_option("refund_if=lambda status: status =="), [200] * 3 + [401] * 3
     assert [INTERFACES[interface]([limit], Sent(status=status)).status for status in sent] == [*sent[:5], 429]
-
-
-def test_escalating_lockouts(load: Load) -> None:
-    page, clock = load(LOGIN), ratelimit.ManualClock()
-    page["failures"] = ratelimit.Limiter(page["failures"].policies, clock=clock)
-    attempt = functools.partial(page["is_valid"], "192.0.2.1", "ada")
-    assert [attempt(word) for word in ["a"] * 4 + ["correct horse"] + ["a"] * 4].count(True) == 1
-    for wait_s in (30, 60, 120):
-        assert not attempt("wrong")
-        with pytest.raises(ratelimit.RateLimited, match=f"in {wait_s} s"):
-            attempt("correct horse")
-        clock.advance(wait_s * 1000)
-
-
-def test_an_escalating_lockout_answers_429_in_flask_without_init_app(still_clock: None) -> None:
-    page = Page(LOGIN, "memory://")
-    page["site"].post("/guess")(lambda: str(page["is_valid"]("192.0.2.1", "ada", "wrong")))
-    assert passed(page["site"], "/guess", "POST") == 5
-    assert dict(call(page["site"], "/guess", "POST").headers)["retry-after"] == "30"
 
 
 def test_the_replacements_for_throttles(load: Load, caplog: pytest.LogCaptureFixture) -> None:
@@ -317,11 +282,6 @@ def test_the_replacements_for_throttles(load: Load, caplog: pytest.LogCaptureFix
     assert "not_attached" not in caplog.text
 
 
-def test_a_login_that_always_redirects(load: Load) -> None:
-    client, passwords = load(LOGIN)["site"].test_client(), ["correct horse"] * 6 + ["wrong"] * 6
-    assert [client.post("/session", data={"password": word}).status_code for word in passwords] == [302] * 11 + [429]
-
-
 @pytest.fixture(scope="module")
 def ada() -> Iterator[Any]:
     from django.contrib.auth.models import User
@@ -330,15 +290,6 @@ def ada() -> Iterator[Any]:
     user = User.objects.create_user("ada", password="right")
     yield user
     user.delete()
-
-
-def test_the_login_view_of_django(load: Load, ada: Any) -> None:
-    from django.contrib.auth.views import LoginView
-
-    with django_site("wsgi", [load(LOGIN).inline('path("login/', path=path, LoginView=LoginView)]) as app:
-        forms = [{"username": "ada", "password": word} for word in ["right"] * 6 + ["wrong"] * 6]
-        assert [Client().post("/login/", form).status_code for form in forms] == [302] * 6 + [200] * 5 + [429]
-        assert call(app, "/login/").status == 200
 
 
 def hello(_: Any) -> HttpResponse:

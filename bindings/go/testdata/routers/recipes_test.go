@@ -12,7 +12,8 @@ import (
 	"github.com/labstack/echo/v4"
 )
 
-func siteAndLogins(t *testing.T) (*web.Limit, *web.Limit) {
+// The route's limit refunds a 200, which shows that it sees the handler's status.
+func siteAndReports(t *testing.T) (*web.Limit, *web.Limit) {
 	site, err := web.New(ratelimit.MustNew("sliding 10/hour"), web.Options{Names: []string{"site"}})
 	if err != nil {
 		t.Fatal(err)
@@ -23,14 +24,14 @@ func siteAndLogins(t *testing.T) (*web.Limit, *web.Limit) {
 func expectBothLimits(t *testing.T, handler http.Handler) {
 	t.Helper()
 	server := serve(t, handler)
-	expectStatuses(t, server, "/login?password=right", 200, 200, 200, 200, 200)
-	expectStatuses(t, server, "/login?password=wrong", 401, 401, 401, 429, 429)
+	expectStatuses(t, server, "/reports?password=right", 200, 200, 200, 200, 200)
+	expectStatuses(t, server, "/reports?password=wrong", 401, 401, 401, 429, 429)
 	expectStatuses(t, server, "/other", 404, 404, 429)
 }
 
 func TestTheRecipeForEcho(t *testing.T) {
-	site, logins := siteAndLogins(t)
-	echoLogin := func(c echo.Context) error {
+	site, reports := siteAndReports(t)
+	echoReport := func(c echo.Context) error {
 		if hasRightPassword(c.Request()) {
 			return c.String(http.StatusOK, "welcome")
 		}
@@ -38,26 +39,50 @@ func TestTheRecipeForEcho(t *testing.T) {
 	}
 
 	e := echo.New()
-	e.POST("/login", echoLogin, echo.WrapMiddleware(logins.Handler))
+	e.POST("/reports", echoReport, echo.WrapMiddleware(reports.Handler))
 	handler := site.Handler(e)
 
 	expectBothLimits(t, handler)
 }
 
 func TestTheRecipeForGin(t *testing.T) {
-	site, logins := siteAndLogins(t)
-	ginLogin := func(c *gin.Context) {
+	site, reports := siteAndReports(t)
+	failures := 0
+	ginReport := func(c *gin.Context) {
 		if !hasRightPassword(c.Request) {
-			c.AbortWithStatus(http.StatusUnauthorized)
+			failures++
+			c.String(http.StatusUnauthorized, "no")
 		}
 	}
 
+	limited := func(limit *web.Limit) gin.HandlerFunc {
+		return func(c *gin.Context) {
+			isAllowed := false
+			next := func(w http.ResponseWriter, r *http.Request) {
+				isAllowed = true
+				c.Request = r
+				c.Next()
+				w.WriteHeader(c.Writer.Status()) // Handlers write past w.
+			}
+			limit.Handler(http.HandlerFunc(next)).ServeHTTP(c.Writer, c.Request)
+			if !isAllowed {
+				c.Abort()
+			}
+		}
+	}
 	engine := gin.New()
-	engine.POST("/login", ginLogin)
-	routes := http.NewServeMux()
-	routes.Handle("/login", logins.Handler(engine))
-	routes.Handle("/", engine)
-	handler := site.Handler(routes)
+	engine.POST("/reports", limited(reports), ginReport)
+	handler := site.Handler(engine)
 
 	expectBothLimits(t, handler)
+	if failures != 3 {
+		t.Errorf("the handler failed %d times, at a limit of 3", failures)
+	}
+
+	// A ServeMux would match neither path. Without the outer limit, only the adapter reports the status.
+	for route, path := range map[string]string{"/api/reports": "/api%2Freports", "/:team/reports": "/red/reports"} {
+		engine := gin.New()
+		engine.POST(route, limited(newLimit(t, ratelimit.MustNew("sliding 3/hour"))), ginReport)
+		expectStatuses(t, serve(t, engine), path, 401, 401, 401, 429, 429)
+	}
 }

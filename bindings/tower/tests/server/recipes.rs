@@ -26,24 +26,18 @@ async fn limits_to_100_a_minute(app: &Router) -> bool {
 }
 
 #[tokio::test]
-async fn the_site_and_failed_logins_are_limited() -> Result<(), OpenError> {
+async fn the_site_and_a_route_are_limited() -> Result<(), OpenError> {
     let by_ip = KeyFrom::ip(&ClientOptions { trusted_proxies: TrustedProxies::Hops(0), ..ClientOptions::default() })?;
     let store = Options::new().address("memory://").on_store_error(OnStoreError::Local);
     let open = |name, limit| store.clone().name(name).open_str(limit);
 
     let site = RateLimitLayer::from_handle(open("site", "100/minute")?, by_ip.clone())?;
-    let logins =
-        RateLimitLayer::from_handle(open("login", "sliding 5/hour")?, by_ip)?.refund_if(|status| status == 204); // Only failed logins count.
-    let log_in = async |password: String| match password.as_str() {
-        "sesame" => StatusCode::NO_CONTENT,
-        _ => StatusCode::UNAUTHORIZED,
-    };
-    let app: Router = Router::new().route("/login", post(log_in).route_layer(logins)).layer(site);
+    let reports = RateLimitLayer::from_handle(open("reports", "sliding 5/hour")?, by_ip)?;
+    let create_report = async || StatusCode::ACCEPTED;
+    let app: Router = Router::new().route("/reports", post(create_report).route_layer(reports)).layer(site);
 
-    for (password, expected, times) in [("sesame", 204, 6), ("barley", 401, 5), ("sesame", 429, 1)] {
-        for _ in 0..times {
-            assert_eq!(status(&app, Request::post("/login"), password).await, expected);
-        }
+    for expected in [202, 202, 202, 202, 202, 429] {
+        assert_eq!(status(&app, Request::post("/reports"), "").await, expected);
     }
     assert!(limits_to_100_a_minute(&app).await);
     Ok(())

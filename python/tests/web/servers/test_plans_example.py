@@ -119,3 +119,7 @@ def test_four_workers_share_an_exact_quota_in_postgresql(postgres: Any, tmp_path
         observer = ratelimit.shared("60/minute; 1000/month", name="api", store=postgres.url)
         observer.ready(PATIENCE_S)
         assert observer.usage("acme")[1].used == 50
+
+
+def test_the_example_is_short() -> None:
+    assert len((EXAMPLE / "plans.py").read_text(encoding="utf-8").splitlines()) <= 60

@@ -8,12 +8,8 @@ from serving import serve
 EXAMPLES = Path(__file__).parents[4] / "examples"
 
 
-def test_the_fastapi_service_counts_failed_logins_and_limits_by_plan() -> None:
+def test_the_fastapi_service_limits_by_plan() -> None:
     with serve(["uvicorn", "--port", "PORT", "service:app"], "/openapi.json", EXAMPLES / "fastapi") as server:
-        log_in = "/login?name=ada&password="
-        assert [server.ask(log_in + "correct%20horse", "POST").status for _ in range(5)] == [200] * 5
-        assert [server.ask(log_in + "wrong", "POST").status for _ in range(4)] == [401, 401, 401, 429]
-        assert server.ask("/login?name=bob&password=wrong", "POST").status == 401
         stay_in_one_window(60, 5)
         free = [server.ask("/items", x_api_key="key-of-ada", origin="https://shop.example") for _ in range(6)]
         assert [answer.status for answer in free] == [200] * 5 + [429]
@@ -23,14 +19,11 @@ def test_the_fastapi_service_counts_failed_logins_and_limits_by_plan() -> None:
         assert server.ask("/items", x_api_key="made-up").status == 401
 
 
-def test_the_flask_application_counts_failed_logins() -> None:
+def test_the_flask_application_limits_the_site() -> None:
     with serve(["flask", "run", "--port", "PORT"], "/", EXAMPLES / "flask") as server:
         answer = server.ask("/")
         assert (answer.status, answer.body) == (200, b"hello")
         assert answer.headers["ratelimit-policy"] == '"address";q=300;w=60'
-        right, wrong = b"name=ada&password=correct horse", b"name=ada&password=wrong"
-        assert [server.ask("/login", "POST", right).status for _ in range(5)] == [200] * 5
-        assert [server.ask("/login", "POST", wrong).status for _ in range(4)] == [401, 401, 401, 429]
 
 
 def test_the_django_project_limits_searches() -> None:

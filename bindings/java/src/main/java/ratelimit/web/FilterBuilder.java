@@ -101,8 +101,9 @@ public final class FilterBuilder implements Cloneable {
     }
 
     /**
-     * Refunds a request after a response whose status passes the test. To count only failed logins, refund the status
-     * that only a successful one has. If the test throws, there is a warning, and no refund.
+     * Refunds a request after a response whose status passes the test. If the test throws, there is a warning, and no
+     * refund. For a login, call the limiter around the password check instead: see "Protect a login" in the manual
+     * (docs/languages/java.md).
      *
      * <p>The refund runs in the request's thread after the servlet has returned, or when an asynchronous response is
      * complete. A servlet that throws gets no refund. Inside another limit, the test gets the status that the outermost
@@ -116,8 +117,8 @@ public final class FilterBuilder implements Cloneable {
     }
 
     /**
-     * Refunds a request if its response passes the test. Use it when the status is not enough, as for a login that
-     * redirects after both success and failure. If the test throws, there is a warning, and no refund.
+     * Refunds a request if its response passes the test. Use it when the status is not enough, as for a header that
+     * marks a cached response. If the test throws, there is a warning, and no refund.
      */
     public FilterBuilder refundIfResponse(Predicate<HttpServletResponse> test) {
         refundIf = test;

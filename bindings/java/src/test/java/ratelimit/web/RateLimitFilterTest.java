@@ -17,7 +17,6 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
-import org.apache.catalina.Context;
 import org.apache.catalina.valves.RemoteIpValve;
 import org.apache.coyote.http2.Http2Protocol;
 import org.junit.jupiter.api.Test;
@@ -34,32 +33,28 @@ class RateLimitFilterTest extends WithTomcat {
         // Behind a proxy, use the setting from "Proxies".
         RequestKey byIp = RequestKey.byIp(ClientOptions.DEFAULT);
         Filter site = RateLimitFilter.builder(new Limiter("100/minute")).key(byIp).names("site").build();
-        Filter logins = RateLimitFilter.builder(new Limiter("sliding 5/hour"))
+        Filter reports = RateLimitFilter.builder(new Limiter("sliding 5/hour"))
                 .key(byIp)
-                .names("login")
-                .skip(request -> request.getMethod().equals("GET"))
-                .refundIfResponse(response -> {
-                    String location = String.valueOf(response.getHeader("Location"));
-                    boolean isHome = location.endsWith("/home") && !location.contains("?");
-                    return isHome && response.getStatus() < 400;
-                })
+                .names("reports")
                 .build();
         FilterRegistration.Dynamic everywhere = context.addFilter("site", site);
         everywhere.setAsyncSupported(true);
         everywhere.addMappingForUrlPatterns(null, false, "/*");
-        context.addFilter("logins", logins).addMappingForUrlPatterns(null, true, "/login");
+        FilterRegistration.Dynamic route = context.addFilter("reports", reports);
+        route.setAsyncSupported(true);
+        route.addMappingForUrlPatterns(null, false, "/reports/*");
     }
 
     @Test
-    void theRecipeLimitsTheSiteAndFailedLogins() throws Exception {
-        start(RateLimitFilterTest::recipe);
-        // Spring Boot turns relative redirects off.
-        for (boolean isRelative : List.of(true, false)) {
-            ((Context) tomcat.getHost().findChild("")).setUseRelativeRedirects(isRelative);
-            expect(List.of(302, 302, 302, 302, 302, 302), "POST", "/login", "x-right", "yes");
-        }
-        expect(List.of(302, 302, 302, 302, 302, 429), "POST", "/login");
-        expect(List.of(429), "POST", "/login", "X-Forwarded-For", "203.0.113.9");
+    void theRecipeLimitsTheSiteAndARouteBeforeLaterFilters() throws Exception {
+        Filter responding = (request, response, chain) -> ((HttpServletResponse) response).setStatus(202);
+        start(context -> {
+            recipe(context);
+            context.addFilter("responding", responding).addMappingForUrlPatterns(null, false, "/reports/*");
+        });
+        expect(List.of(202, 202, 202), "POST", "/reports");
+        expect(List.of(202, 202, 429), "POST", "/reports/");
+        expect(List.of(429), "POST", "/reports", "X-Forwarded-For", "203.0.113.9");
         expect(List.of(200), "GET", "/async");
         // A minute can end in between.
         for (int passed = 0; ask("GET", "/").statusCode() != 429; passed++) {

@@ -67,7 +67,6 @@ abstract class WithTomcat {
                 case "/forward" -> request.getRequestDispatcher("/inner").forward(request, response);
                 case "/include" -> request.getRequestDispatcher("/inner").include(request, response);
                 case "/late" -> request.startAsync().setTimeout(1);
-                case "/login" -> response.sendRedirect(request.getHeader("x-right") == null ? "/login?error" : "/home");
                 case "/proxy" -> {
                     response.setHeader("RateLimit", "\"theirs\";a=1");
                     response.setHeader("X-RateLimit-Limit", "77");

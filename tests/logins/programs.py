@@ -1,0 +1,181 @@
+"""Builds the servers from the pages and examples. Each function fills a directory, and returns a command.
+
+The code gets the test's Redis, a long deadline and the test's password check. Every other change is one that its page
+tells the reader to make. The files in servers/ only mount it.
+"""
+
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from deadlines import LONG_MS
+from frameworks import JARS
+from manual import block, changed, section
+from tools import ROOT, TARGET
+
+HERE = Path(__file__).parent
+LIBRARY = TARGET / "prefix/lib"
+GUIDE, GO, JAVA = "login.md", "../languages/go.md", "../languages/java.md"
+Command = list[str | Path]
+
+
+def inline(title: str, start: str) -> list[str]:
+    """Returns the pieces of code in a section's text that begin so."""
+    found = re.findall(f"`({re.escape(start)}[^`]*)`", section(GUIDE, title))
+    assert found, f"{title} has no code that begins with {start}"
+    return found
+
+
+def example(path: str) -> str:
+    return (ROOT / "examples" / path).read_text("utf-8")
+
+
+def python_comparing(code: str) -> str:
+    return "from compare import compare\n" + changed(code, {'password == "correct horse"': "compare(password)"})
+
+
+def python_guide(*titles: str) -> str:
+    first = python_comparing(block(GUIDE, "Limit failed logins", "python"))
+    first = changed(first, {'"redis://localhost:6379"': 'os.environ["REDIS_URL"]'})
+    return "\n".join(["import os", first, *(block(GUIDE, title, "python") for title in titles)])
+
+
+def python_server(directory: Path, name: str, modules: dict[str, str]) -> Command:
+    for module, code in modules.items():
+        (directory / f"{module}.py").write_text(code, "utf-8")
+    # The last one has the long deadline.
+    path = os.pathsep.join(map(str, [directory, ROOT / "examples/django-lockout", ROOT / "python/tests/startup"]))
+    return ["env", f"PYTHONPATH={path}", sys.executable, HERE / "servers" / name]
+
+
+def asgi(directory: Path) -> Command:
+    [lockout] = inline("Lock out", "lockout_ms=")
+    with_lockout = {'name="login-account"': f'name="login-account", {lockout}'}
+    in_async_route = {
+        "def begin_login": "async def begin_login",
+        "RateLimited, check_all": "RateLimited, acheck_all",
+        "= check_all": "= await acheck_all",
+        "def log_in": "async def log_in",
+        "= begin_login": "= await begin_login",
+        "not is_valid(": "not await asyncio.to_thread(is_valid, ",
+        "attempt.cancel": "await attempt.acancel",
+    }
+    modules = {
+        "plain": python_guide("Escalating lockouts"),
+        "in_async_route": "import asyncio\n" + changed(python_guide(), in_async_route),
+        "lockout": changed(python_guide("Queue parallel logins"), with_lockout),
+    }
+    middleware = python_guide("Limit a login that you cannot edit")
+    middleware = changed(middleware, {"auth_routes = APIRouter()": "from library import auth_routes"})
+    modules["middleware"] = middleware
+    for index, rule in enumerate(inline("Refund only successful logins", "refund_if=")):
+        modules[f"refund{index}"] = changed(middleware, {'name="login"': f'name="login", {rule}'})
+    return python_server(directory, "asgi.py", modules)
+
+
+def wsgi(directory: Path) -> Command:
+    [old], [new] = inline("Flask", "raise "), inline("Flask", "abort")
+    [pattern] = inline("Limit a login that you cannot edit", "path(")
+    imports = "from django.contrib.auth.views import LoginView\nfrom django.urls import path\n"
+    modules = {
+        "flask_guide": "from flask import abort\n" + changed(python_guide("Flask"), {old: new}),
+        "flask_example": python_comparing(example("flask/app.py")),
+        "no_framework": python_comparing(example("python-login/login.py")),
+        "middleware": imports + python_guide("Limit a login that you cannot edit") + f"pattern = {pattern}",
+    }
+    return python_server(directory, "wsgi.py", modules)
+
+
+def js_comparing(code: str) -> str:
+    replacements = {
+        'password === "correct horse"': "compare(password)",
+        'onStoreError: "local"': f'onStoreError: "local", deadlineMs: {LONG_MS}',
+    }
+    return 'import { compare } from "./compare.mjs";\n' + changed(code, replacements)
+
+
+def js_guide(*titles: str, exports: str = "app") -> str:
+    first = js_comparing(block(GUIDE, "Limit failed logins", "js"))
+    first = changed(first, {'"redis://127.0.0.1:6379"': "process.env.REDIS_URL", "app.listen(8000);": ""})
+    return "\n".join([first, *(block(GUIDE, title, "js") for title in titles), f"export {{ {exports} }};"])
+
+
+def node_server(directory: Path, modules: dict[str, str]) -> Command:
+    """Node.js finds this directory's packages first, and then those of the npm package's tests."""
+    project = directory / "project"
+    shutil.copytree(HERE / "servers", project)
+    (project / "node_modules").symlink_to(HERE / "node_modules")
+    (directory / "node_modules").symlink_to(ROOT / "node/test/node_modules")
+    for module, code in modules.items():
+        (project / f"{module}.mjs").write_text(code, "utf-8")
+    return ["node", project / "main.mjs"]
+
+
+def express(directory: Path) -> Command:
+    [lockout] = inline("Lock out", "lockoutMs:")
+    [error] = inline("GraphQL and tRPC", "new TRPCError")
+    to_trpc = f'import {{ TRPCError }} from "@trpc/server";\nexport const trpcDenial = () => {error};'
+    modules = {
+        "plain": js_guide("Passport", "GraphQL and tRPC", exports="app, login") + to_trpc,
+        "express4": changed(js_guide(), {'from "express"': 'from "express4"'}),
+        "lockout": changed(js_guide(), {'name: "login-account"': f'name: "login-account", {lockout}'}),
+        "authjs": changed(js_guide("Auth.js", exports="authorize"), {"byIp()": "byIp({ trustedProxies: 1 })"}),
+        "middleware": js_guide("Limit a login that you cannot edit", exports="app, authRoutes"),
+    }
+    for index, rule in enumerate(inline("Refund only successful logins", "refundIf:")):
+        modules[f"refund{index}"] = changed(modules["middleware"], {'name: "login"': f'name: "login", {rule}'})
+    return node_server(directory, modules)
+
+
+def fastify(directory: Path) -> Command:
+    return node_server(directory, {"main": js_comparing(example("fastify/server.js"))})
+
+
+def hono(directory: Path) -> Command:
+    return node_server(directory, {"main": js_comparing(example("hono/server.js"))})
+
+
+def go(directory: Path) -> Command:
+    login = changed(block(GO, "Protect a login", "go"), {"local)": f"local, ratelimit.Deadline({LONG_MS}e6))"})
+    (directory / "main.go").write_text((HERE / "servers/main.go").read_text("utf-8") + login, "utf-8")
+    module = f"module server\ngo 1.19\nrequire ratelimit v0.0.0\nreplace ratelimit => {ROOT}/bindings/go\n"
+    (directory / "go.mod").write_text(module, "utf-8")
+    environment = os.environ | {"PKG_CONFIG_PATH": f"{LIBRARY}/pkgconfig", "GOPROXY": "off", "GOTOOLCHAIN": "local"}
+    build = ["go", "build", "-buildvcs=false", "-ldflags", f"-r '{LIBRARY}'", "-o", "server"]
+    subprocess.run(build, cwd=directory, env=environment, check=True)
+    return [directory / "server"]
+
+
+def java(directory: Path) -> Command:
+    deployed = {
+        '"memory://"': 'System.getenv("REDIS_URL")',
+        "(OnStoreError.LOCAL)": f"(OnStoreError.LOCAL).deadline(java.time.Duration.ofMillis({LONG_MS}))",
+    }
+    servlet = {
+        '"correct horse".equals(password)': "compare(password)",
+        "ClientOptions.DEFAULT": "ClientOptions.behind(1)",
+    }
+    blocks = {
+        "// The page's servlet.": changed(block(JAVA, "Protect a login", "java"), deployed | servlet),
+        "// The page's filter.": changed(block(JAVA, "Spring Security", "java"), deployed),
+    }
+    source = directory / "Server.java"
+    source.write_text(changed((HERE / "servers/Server.java").read_text("utf-8"), blocks), "utf-8")
+    sources: Command = ["-sourcepath", ROOT / "bindings/java/src/main/java", source]
+    quick = "-XX:TieredStopAtLevel=1"
+    subprocess.run(["javac", f"-J{quick}", "-encoding", "UTF-8", "-cp", JARS, "-d", directory, *sources], check=True)
+    return ["java", quick, f"-Djna.library.path={LIBRARY}", "-cp", f"{directory}:{JARS}", "Server", directory]
+
+
+def axum(_: Path) -> Command:
+    return [TARGET / "debug/examples/login_server"]
+
+
+def command_line(command: Command, redis_url: str, passwords_port: int) -> str:
+    """Returns the line for `databases.running`, which fills in the port."""
+    variables = ["PORT={port}", f"REDIS_URL={redis_url}", f"PASSWORDS_PORT={passwords_port}"]
+    return shlex.join(map(str, ["env", *variables, *command]))

@@ -1,0 +1,57 @@
+import jakarta.servlet.*;
+import jakarta.servlet.http.*;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.Socket;
+import java.text.Normalizer;
+import java.util.*;
+import org.apache.catalina.startup.Tomcat;
+import ratelimit.*;
+import ratelimit.web.*;
+
+/** Serves the logins of docs/languages/java.md, which programs.py inserts. The argument is a directory for Tomcat. */
+public class Server {
+    /** Asks the test's password check. */
+    static boolean compare(String password) {
+        try (Socket service = new Socket("127.0.0.1", Integer.parseInt(System.getenv("PASSWORDS_PORT")))) {
+            service.getOutputStream().write((password + "\n").getBytes());
+            return service.getInputStream().read() == 'y';
+        } catch (IOException error) {
+            throw new UncheckedIOException(error);
+        }
+    }
+
+    static void setUp(ServletContext context) {
+        // The page's servlet.
+        context.addServlet("servlet", new LoginServlet()).addMapping("/servlet");
+        context.addServlet("others", new HttpServlet() {}).addMapping("/");
+
+        RequestKey byIp = RequestKey.byIp(ClientOptions.DEFAULT);
+        // The page's filter.
+        Filter security = Server::logIn;
+        context.addFilter("security", security).addMappingForUrlPatterns(null, false, "/login/*");
+    }
+
+    /** Like Spring Security's form login, it always redirects, and a success creates the session. */
+    static void logIn(ServletRequest request, ServletResponse response, FilterChain chain) throws IOException {
+        HttpServletResponse redirect = (HttpServletResponse) response;
+        if (compare(request.getParameter("password"))) {
+            ((HttpServletRequest) request).getSession();
+            redirect.sendRedirect(redirect.encodeRedirectURL("/welcome"));
+        } else {
+            redirect.sendRedirect("/login?error");
+        }
+    }
+
+    public static void main(String[] arguments) throws Exception {
+        Tomcat tomcat = new Tomcat();
+        tomcat.setBaseDir(arguments[0]);
+        tomcat.setPort(Integer.parseInt(System.getenv("PORT")));
+        tomcat.getConnector().setProperty("address", "127.0.0.1");
+        tomcat.getConnector().setThrowOnFailure(true);
+        tomcat.addContext("", null).addServletContainerInitializer((classes, context) -> setUp(context), null);
+        tomcat.start();
+        System.out.println("listening on " + tomcat.getConnector().getLocalPort());
+        tomcat.getServer().await();
+    }
+}

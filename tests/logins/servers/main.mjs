@@ -1,0 +1,63 @@
+// Serves the variants of the guide's Express application, which programs.py has written, and its hooks in their libraries.
+import { skipCSRFCheck } from "@auth/core";
+import { ExpressAuth } from "@auth/express";
+import Credentials from "@auth/express/providers/credentials";
+import { initTRPC } from "@trpc/server";
+import { createExpressMiddleware } from "@trpc/server/adapters/express";
+import express from "express";
+import { buildSchema, graphql } from "graphql";
+import passport from "passport";
+import { RateLimited } from "ratelimit-rs";
+import { authorize } from "./authjs.mjs";
+import { compare } from "./compare.mjs";
+import { login, trpcDenial } from "./plain.mjs";
+
+const app = express();
+
+for (const name of ["plain", "express4", "lockout", "middleware", "refund0", "refund1"]) {
+  const page = await import(`./${name}.mjs`);
+  page.authRoutes?.post("/api", express.json(), async ({ body }, response) => {
+    if (await compare(body.password)) response.status(201).send("welcome");
+    else response.sendStatus(401);
+  });
+  page.authRoutes?.post("/form", express.json(), async ({ body }, response) => {
+    if (await compare(body.password)) response.redirect("/welcome");
+    else response.send("the form");
+  });
+  // As a function, so that the page's own Express handles its errors.
+  app.use(`/${name}`, (request, response) => page.app(request, response));
+}
+
+const redirects = { session: false, successRedirect: "/welcome", failureRedirect: "/form" };
+app.post("/passport", express.json(), passport.authenticate("local", redirects));
+
+const providers = [Credentials({ authorize })];
+app.use("/auth", ExpressAuth({ providers, secret: "test", trustHost: true, skipCSRFCheck }));
+
+const schema = buildSchema(`
+  type User { name: String }
+  type Query { me: User }
+  type Mutation { login(username: String, password: String!): User }`);
+schema.getMutationType().getFields().login.resolve = login;
+schema.getType("User").getFields().name.resolve = ({ name }) => `welcome ${name}`;
+app.post("/graphql", express.json(), async (request, response) => {
+  const { query: source, variables: variableValues } = request.body;
+  response.json(await graphql({ schema, source, variableValues, contextValue: { request } }));
+});
+
+const trpc = initTRPC.create();
+const procedure = trpc.procedure
+  .input((input) => input)
+  .mutation(async ({ input, ctx }) => {
+    try {
+      return (await login(undefined, input, ctx)) ? "welcome" : "wrong";
+    } catch (error) {
+      if (error instanceof RateLimited) throw trpcDenial();
+      if (error.status === 400) return "invalid";
+      throw error;
+    }
+  });
+const router = trpc.router({ login: procedure });
+app.use("/trpc", createExpressMiddleware({ router, createContext: ({ req }) => ({ request: req }) }));
+
+app.listen(Number(process.env.PORT), "127.0.0.1").on("listening", () => console.log("listening on", process.env.PORT));

@@ -1,0 +1,56 @@
+"""The guide's lockout, queue and middleware keep their stated bounds."""
+
+import subprocess
+
+from hooks import EVERY_ATTEMPT, REFUNDING, TWO_CALLS
+from manual import block, changed
+from passwords import RIGHT, WRONG
+from tools import TARGET
+from users import DENIED, REJECTED, WELCOME, each_of
+
+WINDOW_S, LOCKOUT_S = 600, 900
+
+
+def two_calls(*names):
+    return each_of({name: TWO_CALLS[name] for name in names})
+
+
+@two_calls("fastapi-lockout", "express-lockout", "django-loginview")
+def test_a_lockout_outlasts_the_window_until_the_cli_ends_it(user, redis):
+    # The last login goes to the other process, which has no cached denial.
+    assert user.repeat(6, WRONG) == [REJECTED] * 5 + [DENIED]
+    assert WINDOW_S < user.retry_after_s <= LOCKOUT_S
+    deployed = {"ratelimit ": f"{TARGET}/debug/ratelimit ", "203.0.113.9": user.address}
+    command = changed(block("login.md", "Lock out", "sh"), deployed | {"redis://localhost:6379": redis.url})
+    subprocess.run(command, shell=True, check=True)
+    assert user.log_in(RIGHT) == WELCOME
+
+
+@two_calls("fastapi-lockout", "express-lockout")
+def test_without_a_queue_ten_right_passwords_at_once_start_a_lockout(user):
+    assert user.at_once(10, RIGHT) == [DENIED] * 5 + [WELCOME] * 5
+    assert user.log_in(RIGHT) == DENIED
+    assert user.retry_after_s > WINDOW_S
+
+
+@two_calls("fastapi-queue", "drf-basic")
+def test_with_a_queue_all_ten_pass(user):
+    assert user.at_once(10, RIGHT) == [WELCOME] * 10
+
+
+@each_of(EVERY_ATTEMPT)
+def test_middleware_counts_30_attempts(hook, user, new_user, compared):
+    assert user.repeat(20, RIGHT) == [WELCOME] * 20
+    assert user.repeat(12, WRONG) == [REJECTED] * 10 + [DENIED] * 2
+    assert user.log_in(RIGHT) == DENIED
+    assert len(compared) == 30
+    assert new_user(hook).log_in(RIGHT) == WELCOME
+
+
+@each_of(REFUNDING)
+def test_middleware_with_a_refund_counts_30_failures(user, compared):
+    assert user.repeat(32, RIGHT) == [WELCOME] * 32
+    # Express refunds after the response, so the last success may count a moment longer.
+    user.repeat(35, WRONG)
+    assert user.log_in(RIGHT) == DENIED
+    assert compared.count(WRONG) == 30
