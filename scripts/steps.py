@@ -57,7 +57,7 @@ BUILDS = {
     # With an example, cargo chooses the features of the tests, which can then reuse this build.
     "build-native": build(
         f"""cargo build {TESTED} --exclude ratelimit-tower --exclude ratelimit-docs --exclude cluster-model \
-            --lib --bin ratelimit --example login""",
+            --lib --bin ratelimit --example reports""",
         needs="cargo cc",
     ),
     "build-store-tests": build(test_programs("store", "--test redis --test stores"), "build-native"),

@@ -27,7 +27,7 @@ impl Statuses {
     ///
     /// ```
     /// # use ratelimit_core::http::{Outcome, Statuses};
-    /// // Count only failed logins.
+    /// // Count only failures.
     /// let refunded = Statuses::new(&[[100, 399]])?;
     /// assert!(refunded.refunds(Outcome::Status(204)) && !refunded.refunds(Outcome::Status(401)));
     /// assert!(refunded.refunds(Outcome::RefusedWithin));

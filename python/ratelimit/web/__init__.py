@@ -3,11 +3,11 @@
 Create a `RateLimit` once, then attach it to an application or to individual routes:
 
 - ASGI, Starlette and FastAPI: `app.add_middleware(RateLimitMiddleware, limit="100/minute")`
-- one FastAPI route: `@app.post("/login", dependencies=[login.fastapi()])`
-- Flask: `login.init_app(app)` for all views, `@login.flask` for one
-- Django: `"ratelimit.web.django.RateLimitMiddleware"` in `MIDDLEWARE`, `@login.django` for one view, `login.drf` as a
+- one FastAPI route: `@app.get("/search", dependencies=[limit.fastapi()])`
+- Flask: `limit.init_app(app)` for all views, `@limit.flask` for one
+- Django: `"ratelimit.web.django.RateLimitMiddleware"` in `MIDDLEWARE`, `@limit.django` for one view, `limit.drf` as a
   Django REST framework throttle
-- WSGI: `app = login.wsgi(app)`
+- WSGI: `app = limit.wsgi(app)`
 
 `Limits` holds the options that several limits share, and lets the application set them at startup.
 
@@ -15,7 +15,7 @@ Importing this module does not import any framework.
 
 Examples:
     >>> from ratelimit.web import RateLimit, RateLimitMiddleware, by_ip
-    >>> login = RateLimit("5/minute", key=by_ip, refund_if=lambda status: status < 400)
+    >>> limit = RateLimit("5/minute", key=by_ip)
 """
 
 from .._guard import RateLimited

@@ -81,7 +81,10 @@ class RateLimit(Attachable):
 
             If a hook or a middleware outside the limit changes an error status (400 or above), both statuses must
             qualify. A FastAPI dependency sees only the status that reaches `RateLimitMiddleware`, and no limit sees
-            the status of an exception. If a wrong password can look like a success there, call `refund` instead.
+            the status of an exception. If a failure can look like a success there, call `refund` instead.
+
+            For a login, call a limiter around the password check: see "Protect a login" in the manual
+            (docs/guides/login.md).
         roll_back (bool): Whether this limit's permit is returned when a later limit denies the request. Defaults to
             True.
 
@@ -171,7 +174,7 @@ class RateLimit(Attachable):
 
     Examples:
         >>> from ratelimit.web import RateLimit, by_ip
-        >>> login = RateLimit("5/minute", key=by_ip, refund_if=lambda status: status < 400)
+        >>> coupons = RateLimit("5/minute", key=by_ip, refund_if=lambda status: status == 200)
         >>> RateLimit("5/fortnight")
         Traceback (most recent call last):
         ValueError: ...
@@ -219,7 +222,7 @@ class RateLimit(Attachable):
     def refund(self, request: object) -> None:
         """Refunds the current request, from within its handler.
 
-        Use it for outcomes that the status does not reveal, such as a login that redirects on success and on failure.
+        Use it for outcomes that the status does not reveal, such as a form that redirects on success and on failure.
         Only the first `refund` or `settle` of a request has an effect, and it overrides `refund_if`. It also works
         while the response is streaming, and does nothing if the limit did not check the request.
 
@@ -253,7 +256,9 @@ class RateLimit(Attachable):
             exchange.correct(self, cost)
 
     def reset(self, request: object) -> None:
-        """Forgets the key that the current request was checked with, as after a successful login, and lifts its block.
+        """Forgets the key that the current request was checked with, and lifts its block.
+
+        After a login, reset only a key that identifies exactly the authenticated account, never an address alone.
 
         With `per_route` or a plan function, it resets only the counter that this request used: that of its route, in
         the plan that was chosen for it.

@@ -29,9 +29,11 @@ export interface Settlement<R> {
    */
   refund(request: R): Promise<void>;
   /**
-   * Forgets the key with which this limit checked a request, and lifts its block, as after a successful login. It also
-   * works after `refund` or `settle`, and later ones do nothing. It does nothing if the limit skipped the request,
-   * and warns on a route without this limit.
+   * Forgets the key with which this limit checked a request, and lifts its block. It also works after `refund` or
+   * `settle`, and later ones do nothing. It does nothing if the limit skipped the request, and warns on a route without
+   * this limit.
+   *
+   * After a login, reset only a key that identifies exactly the authenticated account, never an address alone.
    *
    * It works for a request that cost 0, too. Afterwards, `refundIf` and rollbacks do nothing for this request and
    * limit. With `perRoute` or a plan function, it resets only the counter that this request used: that of its route, in

@@ -107,8 +107,10 @@ export function refund(request: object, name?: string): Promise<void> {
 }
 
 /**
- * Forgets the key with which a limit checked a request, and lifts its block, as after a successful login. It also
- * works after `refund` or `settle`, and later ones do nothing. It does nothing if the limit did not check the request.
+ * Forgets the key with which a limit checked a request, and lifts its block. It also works after `refund` or `settle`,
+ * and later ones do nothing. It does nothing if the limit did not check the request.
+ *
+ * After a login, reset only a key that identifies exactly the authenticated account, never an address alone.
  *
  * @param request - The request that your handler received.
  * @param name - The `name` of the limit. Defaults to the last limit that ran, usually the route's own.

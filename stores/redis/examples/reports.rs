@@ -1,6 +1,6 @@
-//! Limits login attempts across all machines that use one Redis server.
+//! Limits each user's reports across all machines that use one Redis server.
 //!
-//! Run it in two terminals: `cargo run --package ratelimit-redis --example login -- redis://127.0.0.1:6379 ada`
+//! Run it in two terminals: `cargo run --package ratelimit-redis --example reports -- redis://127.0.0.1:6379 ada`
 
 use ratelimit_core::Policy;
 use ratelimit_redis::Redis;
@@ -15,9 +15,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
         return Err("write the address of the server and the name of a user".into());
     };
     let redis = Redis::new(&address)?;
-    // Failing open would leave the login unprotected, so use the local fallback while the server is down.
+    // Failing open would remove the limit, so use the local fallback while the server is down.
     let options = SharedOptions::new().on_store_error(OnStoreError::Local);
-    let limiter = options.open(&Policy::parse_stack("3/minute; sliding 20/day")?, "login", &redis)?;
+    let limiter = options.open(&Policy::parse_stack("3/minute; sliding 20/day")?, "reports", &redis)?;
     for attempt in 1..=5 {
         let decision = limiter.check(&user).await;
         let wait = decision.retry_after_seconds().unwrap_or(0);
