@@ -9,7 +9,7 @@ use crate::url::Url;
 use crate::worker::Worker;
 use ratelimit_core::driver::{DEFAULT_DEADLINE_MS, Health};
 use ratelimit_shared::catalog::Audit;
-use ratelimit_shared::net::{StoreTask, within};
+use ratelimit_shared::net::{StoreTask, within_after_dns};
 use ratelimit_shared::{OpenError, PerProcess};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
@@ -40,7 +40,8 @@ impl Link {
 
     /// Opens a connection beside the worker's.
     pub(crate) async fn connect(&self, timeout_ms: u64) -> io::Result<Connection> {
-        within(timeout_ms, connector::open(&self.url, &self.history, 0, Proof::Query, DEFAULT_DEADLINE_MS)).await
+        let open = connector::open(&self.url, &self.history, 0, Proof::Query, DEFAULT_DEADLINE_MS);
+        within_after_dns(timeout_ms, open).await
     }
 
     /// Queues a call.

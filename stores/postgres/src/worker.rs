@@ -8,9 +8,10 @@ use crate::context::Context;
 use crate::errors::{STARVED, classify, is_database_missing, is_lasting, needs_reconnect};
 use crate::history::History;
 use crate::preparing;
+use crate::url::Server;
 use futures_util::future::{BoxFuture, Either, FutureExt, select, select_all};
 use ratelimit_core::driver::{Failure, Health};
-use ratelimit_shared::net::{Backoff, lifetime_ms, reconnect_after_ms, within};
+use ratelimit_shared::net::{Backoff, forget_addresses, lifetime_ms, reconnect_after_ms, within};
 use ratelimit_shared::{StoreError, now_ms};
 use std::collections::VecDeque;
 use std::future::pending;
@@ -50,6 +51,8 @@ pub(crate) struct Worker {
     inbox: UnboundedReceiver<Call>,
     queue: VecDeque<Call>,
     connection: Option<Connection>,
+    /// Whether a login has succeeded, and no other has begun since.
+    has_connected: bool,
     /// Whether the connection has carried a batch. If so, the server may have closed it since, which is no failure.
     is_reused: bool,
     /// Whether a connection was replaced because it stalled, and no batch has ended in time since.
@@ -79,6 +82,7 @@ impl Worker {
             inbox,
             queue: VecDeque::new(),
             connection: None,
+            has_connected: false,
             is_reused: false,
             has_stalled: false,
             abandoned: None,
@@ -159,6 +163,13 @@ impl Worker {
     /// is known to be up.
     async fn log_in(&mut self, first_server: usize, deadline_ms: u64) -> io::Result<(Connection, u64)> {
         let (context, began) = (Arc::clone(&self.context), Instant::now());
+        if mem::take(&mut self.has_connected) {
+            for server in &context.url.servers {
+                if let Server::Tcp { address, .. } = server {
+                    forget_addresses(address);
+                }
+            }
+        }
         let mut login = pin!(open(&context, first_server, self.proof, deadline_ms));
         let interval = Duration::from_millis((deadline_ms / 16).clamp(1, 50));
         let login = loop {
@@ -192,6 +203,7 @@ impl Worker {
     fn connected(&mut self, login: io::Result<(Connection, u64)>) {
         match login {
             Ok((connection, took_ms)) => {
+                self.has_connected = true;
                 (self.connection, self.is_reused, self.login_ms) = (Some(connection), false, took_ms);
                 // A login is a reply, but it must not close the breaker of a server that fails every batch.
                 if self.has_stalled || !self.context.health.is_troubled() {

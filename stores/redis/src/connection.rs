@@ -88,7 +88,7 @@ impl Connection {
             #[cfg(not(unix))]
             Node::Unix(_) => return Err(io::Error::other("this system has no Unix sockets; write redis://host:6379")),
         };
-        Connection::open_any(address, host, resolve(host.to_owned(), port).await?, &query).await
+        Connection::open_any(address, host, resolve(host, port).await?, &query).await
     }
 
     async fn open_any<T, F: Future<Output = io::Result<T>>>(

@@ -6,7 +6,7 @@ use crate::info::Info;
 use crate::pipeline::Peer;
 use ratelimit_redis_script::errors::is_exhausted;
 use ratelimit_shared::PerProcess;
-use ratelimit_shared::net::{lifetime_ms, within};
+use ratelimit_shared::net::{lifetime_ms, within_after_dns};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::sync::{Mutex, PoisonError, Weak};
@@ -22,7 +22,7 @@ const RETRY: Duration = Duration::from_secs(60);
 pub(crate) async fn warn_if_evicting(peer: Weak<Peer>) {
     while let Some(peer) = peer.upgrade() {
         let query = async { Info::query(&mut Connection::to_server(&peer.address, &peer.node).await?, "memory").await };
-        match within(lifetime_ms(0), query).await {
+        match within_after_dns(lifetime_ms(0), query).await {
             Ok(info) => return warn_once(&peer.node, &info),
             Err(error) if error.kind() == ErrorKind::TimedOut || is_exhausted(&error.to_string()) => drop(peer),
             Err(_) => return,

@@ -6,7 +6,7 @@ use crate::link::Link;
 use crate::lookup::look_up;
 use futures_util::future::try_join_all;
 use ratelimit_redis_script::key::tag_of;
-use ratelimit_shared::net::within;
+use ratelimit_shared::net::{within, within_after_dns};
 use redis::{Value, cmd, from_redis_value_ref};
 use std::collections::BTreeSet;
 use std::io;
@@ -21,20 +21,20 @@ pub(crate) struct Scan {
 impl Scan {
     /// Connects to a server. The timeout is for each step.
     pub(crate) async fn start(address: &Address, node: &Node, timeout_ms: u64) -> io::Result<Scan> {
-        let connection = within(timeout_ms, Connection::to_server(address, node)).await?;
+        let connection = within_after_dns(timeout_ms, Connection::to_server(address, node)).await?;
         Ok(Scan { connection, cursor: Some("0".to_owned()), timeout_ms })
     }
 
     /// Starts a scan of each primary. It fails unless these are all servers that have keys.
     pub(crate) async fn of_primaries(link: &Link, timeout_ms: u64) -> io::Result<Vec<Scan>> {
         let address = &link.address;
-        let topology = within(timeout_ms, look_up(address.clone(), link.discovery_nodes(), None)).await?;
+        let topology = within_after_dns(timeout_ms, look_up(address.clone(), link.discovery_nodes(), None)).await?;
         if topology.unassigned_slots > 0 {
             let slots = topology.unassigned_slots;
             return Err(io::Error::other(format!("{slots} slots of the cluster have no primary")));
         }
         if address.kind == Kind::Server {
-            within(timeout_ms, reject_cluster_node(address)).await?;
+            within_after_dns(timeout_ms, reject_cluster_node(address)).await?;
         }
         let nodes: BTreeSet<_> = topology.primaries.into_iter().map(|(_, node)| node).collect();
         try_join_all(nodes.iter().map(|node| Scan::start(address, node, timeout_ms))).await

@@ -1,13 +1,13 @@
 //! The calls for one server. Its connection is opened on the first call, and replaced when it is lost or stalls,
 //! or may have died unnoticed.
 
-use crate::address::Kind;
+use crate::address::{Kind, Node};
 use crate::call::{RedisCall, fail, fail_expired};
 use crate::connection::Connection;
 use crate::eviction::warn_if_evicting;
 use crate::pipeline::{Peer, Pipeline};
 use ratelimit_redis_script::errors::is_exhausted;
-use ratelimit_shared::net::{Attempts, Backoff, lifetime_ms, timeout_error};
+use ratelimit_shared::net::{Attempts, Backoff, forget_addresses, lifetime_ms, timeout_error};
 use ratelimit_shared::{StoreError, now_ms};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -38,6 +38,8 @@ pub(crate) struct Server {
     pub(crate) peer: Arc<Peer>,
     pub(crate) waiting: VecDeque<RedisCall>,
     connecting: Attempts<Connection>,
+    /// Whether an attempt has succeeded, and no other has begun since.
+    has_connected: bool,
     current: Option<Pipeline>,
     /// A connection that has been idle for long, and has yet to reply to its `PING`.
     unverified: Option<Pipeline>,
@@ -54,6 +56,7 @@ impl Server {
             peer,
             waiting: VecDeque::new(),
             connecting: Attempts::default(),
+            has_connected: false,
             current: None,
             unverified: None,
             retired: Vec::new(),
@@ -176,6 +179,11 @@ impl Server {
         }
         if let Some(call) = self.waiting.back().filter(|call| self.connecting.is_due(0, call.deadline_ms)) {
             hints.has_connection_fault |= self.connecting.is_running();
+            if mem::take(&mut self.has_connected)
+                && let Node::Tcp(host, _) = &self.peer.node
+            {
+                forget_addresses(host);
+            }
             self.peer.health.asked(now_ms());
             let connect = connect(self.peer.clone(), call.deadline_ms);
             self.connecting.start(call.deadline_ms, &self.peer.health, connect);
@@ -183,6 +191,7 @@ impl Server {
         while let Some(result) = self.connecting.poll(context) {
             match result {
                 Ok(connection) => {
+                    self.has_connected = true;
                     let pipeline = self.current.insert(Pipeline::new(self.peer.clone(), connection));
                     if let Some(mut old) = self.unverified.take() {
                         pipeline.inherit_scripts(&mut old);

@@ -80,7 +80,7 @@ impl Connector<'_> {
     async fn to_server(&self, server: &Server) -> io::Result<Connection> {
         let routes = match server {
             Server::Tcp { host, address, port } => {
-                let ips = resolve(address.clone(), *port).await?;
+                let ips = resolve(address, *port).await?;
                 Vec::from_iter(ips.into_iter().map(|ip| Route::Tls(ip, host.clone())))
             }
             Server::Unix(path) => vec![Route::Unix(path.clone())],

@@ -6,7 +6,7 @@
 use crate::errors::{code, is_exhausted};
 use crate::parameters::Reading::{self, Alternative, Literal};
 use crate::url::Url;
-use ratelimit_shared::net::within;
+use ratelimit_shared::net::within_after_dns;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -31,7 +31,7 @@ where
     let first = match chosen.load(Ordering::Relaxed) {
         LITERAL => return open(url, Literal).await,
         ALTERNATIVE => return open(other, Alternative).await,
-        _ if has_other_port => within(FIRST_PORT_MS, open(url, Literal)).await,
+        _ if has_other_port => within_after_dns(FIRST_PORT_MS, open(url, Literal)).await,
         _ => open(url, Literal).await,
     };
     let has_replied = |error: &io::Error| !code(error).is_empty();

@@ -4,7 +4,7 @@ use super::TIMEOUT;
 use crate::address::{Address, Node};
 use crate::connection::Connection;
 use crate::info::Info;
-use ratelimit_shared::net::within;
+use ratelimit_shared::net::within_after_dns;
 use redis::{Cmd, FromRedisValue};
 use std::io;
 
@@ -48,5 +48,5 @@ pub(super) fn is_reply(error: &io::Error) -> bool {
 }
 
 pub(super) async fn within_timeout<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    within(TIMEOUT.as_secs() * 1000, work).await
+    within_after_dns(TIMEOUT.as_secs() * 1000, work).await
 }

@@ -1,19 +1,11 @@
-//! Name resolution and TCP sockets.
+//! TCP sockets.
 
-use crate::{above_standard_streams_async, run_blocking};
+use crate::above_standard_streams_async;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::TcpStream;
-
-/// Unlike tokio's `lookup_host`, it returns an error if no thread can be started.
-pub async fn resolve(host: String, port: u16) -> io::Result<Vec<SocketAddr>> {
-    match host.parse() {
-        Ok(ip) => Ok(vec![SocketAddr::new(ip, port)]),
-        Err(_) => Ok(run_blocking(move || (host, port).to_socket_addrs()).await??.collect()),
-    }
-}
 
 /// Opens a socket that sends at once, and has keepalive.
 pub async fn connect_tcp(ip: SocketAddr) -> io::Result<TcpStream> {

@@ -1,0 +1,185 @@
+//! DNS lookups that outlive the attempt that started them, so that a store also connects if DNS is slower than an attempt.
+//!
+//! An attempt takes the first result of any lookup of its host. If that result is slow, it is also kept for later attempts.
+
+use super::dns_wait;
+use crate::{PerProcess, now_ms, spawn_thread};
+use std::collections::HashMap;
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+/// The longest that a caller waits for DNS, and that addresses are kept.
+const MAX_MS: u64 = 60_000;
+/// Addresses are kept for this many times as long as their lookup took, so those of a healthy DNS are hardly ever reused.
+/// An attempt may need a second name, such as the primary that a Sentinel reports, and the first must outlast that lookup.
+const KEPT_PER_LOOKUP: u64 = 4;
+
+/// Per process, because the threads of the lookups do not survive a fork.
+static HOSTS: PerProcess<Mutex<HashMap<String, Arc<Mutex<Lookups>>>>> = PerProcess::new();
+
+type Addresses = Vec<SocketAddr>;
+
+/// Returns the addresses of a host.
+pub async fn resolve(host: &str, port: u16) -> io::Result<Addresses> {
+    if let Ok(ip) = host.parse() {
+        return Ok(vec![SocketAddr::new(ip, port)]);
+    }
+    let _waiting = dns_wait::begin();
+    let Ok(result) = timeout(Duration::from_millis(MAX_MS), request(host)?).await else {
+        return Err(io::Error::new(io::ErrorKind::TimedOut, format!("DNS has not resolved {host} after {MAX_MS} ms")));
+    };
+    let mut addresses = result.map_err(io::Error::other)??;
+    for address in &mut addresses {
+        address.set_port(port);
+    }
+    Ok(addresses)
+}
+
+/// Makes later calls of [`resolve`] ignore the lookups that have begun so far. A store calls it before it replaces a
+/// connection, because a failover may have moved the name.
+pub fn forget_addresses(host: &str) {
+    lock(&HOSTS.get(Mutex::default)).remove(host);
+}
+
+/// Starts a lookup if one is due, and returns the receiver of the host's next usable result.
+fn request(host: &str) -> io::Result<oneshot::Receiver<io::Result<Addresses>>> {
+    let hosts = HOSTS.get(Mutex::default);
+    let mut hosts = lock(&hosts);
+    let began_ms = now_ms();
+    hosts.retain(|_, lookups| lock(lookups).is_useful(began_ms));
+    let shared = hosts.entry(host.to_owned()).or_default();
+    let mut lookups = lock(shared);
+    // Also if addresses are kept, which the result then replaces.
+    if lookups.is_due(began_ms) {
+        let (host, shared) = (host.to_owned(), Arc::clone(shared));
+        // The thread is detached. A runtime's shutdown would wait for a lookup that hangs in its blocking pool.
+        let started = spawn_thread("ratelimit-dns", move || {
+            let result = (host, 0).to_socket_addrs().map(Iterator::collect);
+            lock(&shared).finish(began_ms, result, now_ms());
+        });
+        started.map_err(|_| io::Error::other("cannot start a background thread"))?;
+        lookups.in_flight.push(began_ms);
+    }
+    Ok(lookups.subscribe(began_ms))
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The lookups of one host.
+#[derive(Default)]
+struct Lookups {
+    /// When each of them began, in ascending order.
+    in_flight: Vec<u64>,
+    waiters: Vec<oneshot::Sender<io::Result<Addresses>>>,
+    kept: Addresses,
+    kept_until_ms: u64,
+}
+
+impl Lookups {
+    fn is_useful(&self, now_ms: u64) -> bool {
+        !self.in_flight.is_empty() || now_ms < self.kept_until_ms
+    }
+
+    /// Returns whether to start another lookup, because those in flight may hang or may have lost a packet. The pause
+    /// grows with the age of the oldest, so that hung threads stay few: about 60 after a year.
+    fn is_due(&self, now_ms: u64) -> bool {
+        let (Some(oldest_ms), Some(newest_ms)) = (self.in_flight.first(), self.in_flight.last()) else { return true };
+        now_ms.saturating_sub(*newest_ms) > now_ms.saturating_sub(*oldest_ms) / 4
+    }
+
+    fn subscribe(&mut self, now_ms: u64) -> oneshot::Receiver<io::Result<Addresses>> {
+        let (sender, receiver) = oneshot::channel();
+        if now_ms < self.kept_until_ms {
+            let _ = sender.send(Ok(self.kept.clone()));
+        } else {
+            self.waiters.retain(|waiter| !waiter.is_closed());
+            self.waiters.push(sender);
+        }
+        receiver
+    }
+
+    /// Passes a result to the waiters, unless a lookup that began later has finished first.
+    fn finish(&mut self, began_ms: u64, result: io::Result<Addresses>, now_ms: u64) {
+        if !self.in_flight.contains(&began_ms) {
+            return;
+        }
+        self.in_flight.retain(|other_ms| *other_ms > began_ms);
+        for waiter in self.waiters.drain(..) {
+            // Fails only if the attempt has ended.
+            let _ = waiter.send(match &result {
+                Ok(addresses) => Ok(addresses.clone()),
+                Err(error) => Err(io::Error::new(error.kind(), error.to_string())),
+            });
+        }
+        if let Ok(addresses) = result {
+            self.kept = addresses;
+            self.kept_until_ms = now_ms + (KEPT_PER_LOOKUP * now_ms.saturating_sub(began_ms)).min(MAX_MS);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Addresses, Lookups};
+    use std::io;
+
+    fn at(last: u8) -> Addresses {
+        vec![([127, 0, 0, last], 0).into()]
+    }
+
+    fn begun(times_ms: &[u64]) -> Lookups {
+        Lookups { in_flight: times_ms.into(), ..Lookups::default() }
+    }
+
+    fn kept(lookups: &mut Lookups, now_ms: u64) -> Option<Addresses> {
+        lookups.subscribe(now_ms).try_recv().ok()?.ok()
+    }
+
+    #[test]
+    fn a_slow_result_serves_later_attempts_and_a_fast_one_does_not() {
+        for (took_ms, last_use_ms) in [(1, 4), (11_000, 54_999), (3_600_000, 3_659_999)] {
+            let mut lookups = begun(&[0]);
+            lookups.finish(0, Ok(at(1)), took_ms);
+            assert_eq!(kept(&mut lookups, last_use_ms), Some(at(1)));
+            assert_eq!(kept(&mut lookups, last_use_ms + 1), None);
+            assert!(!lookups.is_useful(last_use_ms + 1));
+        }
+    }
+
+    #[test]
+    fn an_older_lookup_does_not_replace_the_result_of_a_newer_one() {
+        let mut lookups = begun(&[0, 1_000]);
+        lookups.finish(1_000, Ok(at(2)), 12_000);
+        lookups.finish(0, Ok(at(1)), 13_000);
+        assert_eq!(kept(&mut lookups, 13_000), Some(at(2)));
+    }
+
+    #[test]
+    fn an_error_reaches_the_waiters_and_is_not_kept() {
+        let mut lookups = begun(&[0]);
+        let mut waiter = lookups.subscribe(0);
+        lookups.finish(0, Err(io::Error::other("no such name")), 20_000);
+        assert_eq!(waiter.try_recv().expect("it has a result").expect_err("it has failed").to_string(), "no such name");
+        assert!(!lookups.is_useful(20_000));
+    }
+
+    #[test]
+    fn hung_lookups_do_not_prevent_new_ones_and_stay_few() {
+        let mut lookups = Lookups::default();
+        for now_ms in (0..86_400_000).step_by(1_000) {
+            if lookups.is_due(now_ms) {
+                lookups.in_flight.push(now_ms);
+            }
+            drop(lookups.subscribe(now_ms));
+        }
+        assert_eq!(lookups.in_flight[..3], [0, 1_000, 2_000]);
+        assert!(lookups.in_flight.last() > Some(&60_000_000));
+        assert!(lookups.in_flight.len() < 50 && lookups.waiters.len() == 1);
+    }
+}
