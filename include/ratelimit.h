@@ -730,8 +730,9 @@ typedef struct {
   uint64_t max_identities;
   /**
    * Options by name, which override the fields above: announce, insecure ("true" or "false"), and cert, key and ca
-   * in PEM. secret_file, cert_file, key_file and ca_file read the value from a file. May be NULL if `option_count`
-   * is 0.
+   * in PEM. secret_file, cert_file, key_file and ca_file read the value from a file. The last three are reread for
+   * each new connection, and a renewed certificate is used once it matches the key and is valid under the CA. May be
+   * NULL if `option_count` is 0.
    */
   const ratelimit_option *options;
   /** How many options there are. */

@@ -66,13 +66,14 @@ class Cluster(_ratelimit.Cluster):
                 `"127.0.0.1:7946"`.
             secret: At least 32 random bytes, the same in every process, which authenticate and encrypt connections.
                 Peers on other machines require a secret, a certificate or `insecure`.
-            secret_file: The path of a file that contains `secret`.
+            secret_file: The path of a file that contains `secret`. It is read once.
             cert: This process's certificate in PEM format. Use it with `key` and `ca` instead of a secret.
-            cert_file: The path of a file that contains `cert`.
+            cert_file: The path of a file that contains `cert`. It is reread for each new connection, and a renewed
+                certificate is used once it matches the key and is valid under the CA.
             key: The private key of `cert` in PEM format.
-            key_file: The path of a file that contains `key`.
+            key_file: The path of a file that contains `key`. It is reread for each new connection.
             ca: The cluster's certificate authority in PEM format.
-            ca_file: The path of a file that contains `ca`.
+            ca_file: The path of a file that contains `ca`. It is reread for each new connection.
             name: The cluster's name. Processes with different names do not connect. Defaults to `"default"`.
             announce: The address at which peers reach this process, if it differs from `listen`.
             insecure: Whether to allow peers on other machines without a secret or certificate. Defaults to False.

@@ -47,8 +47,9 @@ pub struct ratelimit_cluster_config {
     /// The cap on each limiter's keys while this process is the leader. Use the same number in all processes.
     pub max_identities: u64,
     /// Options by name, which override the fields above: announce, insecure ("true" or "false"), and cert, key and ca
-    /// in PEM. secret_file, cert_file, key_file and ca_file read the value from a file. May be NULL if `option_count`
-    /// is 0.
+    /// in PEM. secret_file, cert_file, key_file and ca_file read the value from a file. The last three are reread for
+    /// each new connection, and a renewed certificate is used once it matches the key and is valid under the CA. May be
+    /// NULL if `option_count` is 0.
     pub options: *const ratelimit_option,
     /// How many options there are.
     pub option_count: usize,

@@ -19,13 +19,16 @@ export interface ClusterOptions {
   readonly key?: string | Uint8Array | undefined;
   /** The cluster's certificate authority, in PEM format. Any certificate that it issued can join. */
   readonly ca?: string | Uint8Array | undefined;
-  /** The path of a file that contains `secret`. */
+  /** The path of a file that contains `secret`. It is read once. */
   readonly secretFile?: string | undefined;
-  /** The path of a file that contains `cert`. */
+  /**
+   * The path of a file that contains `cert`. It is reread for each new connection, and a renewed certificate is used
+   * once it matches the key and is valid under the CA.
+   */
   readonly certFile?: string | undefined;
-  /** The path of a file that contains `key`. */
+  /** The path of a file that contains `key`. It is reread for each new connection. */
   readonly keyFile?: string | undefined;
-  /** The path of a file that contains `ca`. */
+  /** The path of a file that contains `ca`. It is reread for each new connection. */
   readonly caFile?: string | undefined;
   /**
    * Lets other machines connect without a secret or a certificate. Anyone who can reach the port can then change the

@@ -132,6 +132,7 @@ def assert_one_limit(first: Cluster, second: Cluster) -> None:
 def test_a_secret_can_be_in_a_file(tmp_path: Path) -> None:
     (tmp_path / "secret").write_text("a" * 32 + "\n")
     first = Cluster.join([], listen="127.0.0.1:0", secret_file=tmp_path / "secret")
+    (tmp_path / "secret").write_text("b" * 32)  # It is read only once.
     assert_one_limit(first, Cluster.join([first.address], listen="127.0.0.1:0", secret=b"a" * 32))
 
 
@@ -145,6 +146,60 @@ def test_certificates_can_be_text_or_files(tmp_path: Path) -> None:
     assert_one_limit(first, second)
     with pytest.raises(ValueError, match="ca cannot be used"):
         Cluster.join([], listen="127.0.0.1:0", cert_file=cert, key_file=key)
+
+
+def issue(directory: Path) -> dict[str, Any]:
+    """Writes a new CA, certificate and key over any earlier ones, and returns the options that name the files."""
+    directory.mkdir(exist_ok=True)
+    ca = self_signed(directory, "ca", "-newkey ed25519")
+    cert = signed_by(ca, "app", "-newkey ed25519")
+    return {"cert_file": str(cert), "key_file": str(cert.with_suffix(".key")), "ca_file": str(ca)}
+
+
+def test_a_renewed_certificate_is_used_and_a_forked_child_inherits_it(tmp_path: Path) -> None:
+    files, renewed = issue(tmp_path), issue(tmp_path / "renewed")
+    program = f"""
+import os, pathlib, shutil, sys
+from membership import wait_for_peer
+from ratelimit import Cluster, shared
+files, renewed = {files!r}, {renewed!r}
+cluster = Cluster.join([], listen="127.0.0.1:0", **files)
+limiter = shared("sliding 5/hour", name="login", store=cluster)
+limiter.check("ada")
+def check_in_child():
+    if os.fork() == 0:
+        limiter.peek("ada")  # The first call joins.
+        wait_for_peer(cluster)
+        print(limiter.check("ada").remaining)
+        sys.exit()
+    os.wait()
+for option, path in files.items():
+    shutil.copy(renewed[option], path)
+check_in_child()
+pathlib.Path(files["key_file"]).write_text("half a key")
+check_in_child()
+other = Cluster.join([cluster.address], listen="127.0.0.1:0", **renewed)
+wait_for_peer(other)
+print(shared("sliding 5/hour", name="login", store=other).check("ada").remaining)
+"""
+    assert printed(program, "-Wignore").split() == ["3", "2", "1"]
+
+
+def test_a_certificate_error_is_logged_with_its_cause(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    files = issue(tmp_path)
+    first = Cluster.join([], listen="127.0.0.1:0", **files)
+    Path(files["key_file"]).write_text("half a key")
+    second = Cluster.join([first.address], listen="127.0.0.1:0", **issue(tmp_path / "other"))
+    causes = [
+        f"no connection with {first.address}: its certificate is not signed by this process's CA",
+        "it rejects this process's certificate, which is not signed by the CA that it trusts; in this process, "
+        "the changed files are not in use, because key cannot be used",
+    ]
+    give_up = time.monotonic() + 60
+    while not all(cause in caplog.text for cause in causes):
+        assert time.monotonic() < give_up, caplog.text
+        time.sleep(0.01)
+    assert (first.leave(timeout=60), second.leave(timeout=60)) == (True, True)
 
 
 DECIDER = """

@@ -3,7 +3,7 @@
 use crate::config::ClusterConfig;
 use crate::counts::ClusterBackend;
 use crate::joined::Joined;
-use crate::net::lock;
+use crate::net::{Certificates, LastGood, lock};
 use crate::status::ClusterStatus;
 use ratelimit_core::Policy;
 use ratelimit_core::driver::Health;
@@ -32,6 +32,8 @@ pub struct Cluster(Arc<Inherited>);
 /// The state that the child of a fork inherits.
 struct Inherited {
     config: ClusterConfig,
+    /// The certificates of `config`, or their latest valid renewal.
+    last_good: LastGood,
     ip: IpAddr,
     /// The port of this process; in a child that has not joined yet, that of its parent.
     port: AtomicU16,
@@ -61,10 +63,11 @@ impl Cluster {
     pub fn join(mut config: ClusterConfig) -> Result<Cluster, OpenError> {
         let runtime = config.runtime.take();
         let health = Arc::<Health>::default();
-        let joined = Joined::start(&config, runtime, health.clone(), None)?;
+        let last_good = LastGood::new(Arc::new(config.certificates.clone().unwrap_or_default()).into());
+        let joined = Joined::start(&config, &last_good, runtime, health.clone(), None)?;
         let (ip, port, own) = (joined.address.ip(), joined.address.port().into(), PerProcess::new());
         own.get(|| Own { health, joined: Mutex::new(Some(Arc::new(joined))) });
-        Ok(Cluster(Arc::new(Inherited { config, ip, port, has_left: AtomicBool::new(false), own })))
+        Ok(Cluster(Arc::new(Inherited { config, last_good, ip, port, has_left: AtomicBool::new(false), own })))
     }
 
     /// Returns the address on which this process listens.
@@ -131,7 +134,11 @@ impl Cluster {
         let (inherited, health, (sender, receiver)) = (Arc::clone(&self.0), self.health(), oneshot::channel());
         spawn_thread("ratelimit-join", move || {
             let parent_port = inherited.port.load(Ordering::Relaxed);
-            let _ = sender.send(Joined::start(&inherited.config, None, health, Some(parent_port)));
+            let mut config = inherited.config.clone();
+            if let Some(certificates) = &mut config.certificates {
+                *certificates = Certificates::clone(&inherited.last_good.load());
+            }
+            let _ = sender.send(Joined::start(&config, &inherited.last_good, None, health, Some(parent_port)));
         })?;
         Ok(block_on(receiver, Duration::MAX).and_then(Result::ok).ok_or("its thread has panicked")??)
     }

@@ -1,6 +1,6 @@
 //! The configuration for joining a cluster.
 
-use crate::net::{Certificates, Tls};
+use crate::net::{CertificateFiles, Certificates, Tls};
 use ratelimit_core::driver::without_password;
 use ratelimit_core::{DEFAULT_MAX_IDENTITIES, Field};
 use ratelimit_shared::OpenError;
@@ -29,6 +29,7 @@ pub struct ClusterConfig {
     pub(crate) announce: Option<String>,
     pub(crate) secret: Option<Vec<u8>>,
     pub(crate) certificates: Option<Certificates>,
+    pub(crate) certificate_files: CertificateFiles,
     pub(crate) insecure: bool,
     pub(crate) max_identities: u64,
     pub(crate) runtime: Option<Handle>,
@@ -54,6 +55,7 @@ impl ClusterConfig {
             announce: None,
             secret: None,
             certificates: None,
+            certificate_files: CertificateFiles::default(),
             insecure: false,
             max_identities: DEFAULT_MAX_IDENTITIES,
             runtime: None,
@@ -92,6 +94,9 @@ impl ClusterConfig {
 
     /// Enables mutual TLS with this process's certificate, its private key and the cluster's CA, in PEM format. Any
     /// process with a certificate from that CA can join.
+    ///
+    /// These values never change. To follow a renewed certificate, pass `cert_file`, `key_file` and `ca_file` to
+    /// [`set`](ClusterConfig::set) instead.
     #[must_use]
     pub fn certificates(
         mut self,
@@ -100,6 +105,7 @@ impl ClusterConfig {
         ca: impl Into<Vec<u8>>,
     ) -> ClusterConfig {
         self.certificates = Some(Certificates { cert: cert.into(), key: key.into(), ca: ca.into() });
+        self.certificate_files = CertificateFiles::default();
         self
     }
 

@@ -1,7 +1,7 @@
 //! One process in one cluster, from joining until it has left.
 
 use crate::config::ClusterConfig;
-use crate::net::{Hub, Service, Settings, lock, system_resolver};
+use crate::net::{CertificateFiles, Credentials, Hub, LastGood, Renew, Service, Settings, lock, system_resolver};
 use crate::node::NodeId;
 use ratelimit_core::driver::Health;
 use ratelimit_shared::{OpenError, PerProcess, above_standard_streams, block_on};
@@ -30,6 +30,7 @@ impl Joined {
     /// Starts listening and peer discovery. The child of a fork also dials its parent's port.
     pub(crate) fn start(
         config: &ClusterConfig,
+        last_good: &LastGood,
         runtime: Option<Handle>,
         health: Arc<Health>,
         parent_port: Option<u16>,
@@ -43,7 +44,7 @@ impl Joined {
         let settings = Settings {
             cluster: config.name.clone(),
             addresses: config.addresses.clone(),
-            tls,
+            tls: tls.map(|tls| Credentials::new(tls, renewer(&config.certificate_files, last_good))),
             insecure: config.insecure,
             announce,
             address,
@@ -77,6 +78,15 @@ pub fn leave_all(deadline: Duration) -> bool {
     let tasks: Vec<_> = services.iter().map(|service| service.runtime.spawn(service.clone().leave(deadline))).collect();
     let results = tasks.into_iter().map_while(|task| block_on(task, deadline.saturating_add(CLOSING)));
     results.filter(|result| matches!(result, Ok(true))).count() == services.len()
+}
+
+/// Returns the function that rereads the certificate files, if there are any.
+fn renewer(files: &CertificateFiles, last_good: &LastGood) -> Option<Renew> {
+    if *files == CertificateFiles::default() {
+        return None;
+    }
+    let (files, last_good) = (files.clone(), last_good.clone());
+    Some(Arc::new(move || files.renew(&last_good)))
 }
 
 /// Listens on the address, or on a free port if it is taken. Also returns whether it was taken.

@@ -1,9 +1,11 @@
 //! Cluster options by name, as URLs and the bindings pass them.
 
 use crate::config::ClusterConfig;
+use crate::net::{read_value, rereadable};
 use percent_encoding::percent_decode_str;
 use ratelimit_core::driver::without_password;
 use ratelimit_shared::OpenError;
+use std::path::{Path, PathBuf};
 
 const NAMES: &str = "listen, name, announce, secret, secret_file, cert, cert_file, key, key_file, ca, ca_file, \
                      insecure or max_identities";
@@ -51,7 +53,8 @@ impl ClusterConfig {
     /// `false`) or `max_identities`.
     ///
     /// `secret_file`, `cert_file`, `key_file` and `ca_file` read the value from a file immediately, and ignore trailing
-    /// line breaks.
+    /// line breaks. The last three are reread for each new connection if they are regular files. A renewed certificate
+    /// is used once it matches the key and is valid under the CA; until then the last good set stays in use.
     ///
     /// # Errors
     /// If the name is unknown, the value is malformed or a file cannot be read. `join` validates the rest.
@@ -64,16 +67,16 @@ impl ClusterConfig {
             "name" => self.name = text()?.into(),
             "announce" => self.announce = Some(text()?.into()),
             "secret" => self.secret = Some(value.into()),
-            "cert" => self.certificates.get_or_insert_default().cert = value.into(),
-            "key" => self.certificates.get_or_insert_default().key = value.into(),
-            "ca" => self.certificates.get_or_insert_default().ca = value.into(),
+            "cert" | "key" | "ca" => self.set_certificate(name, value.into(), None),
             "secret_file" | "cert_file" | "key_file" | "ca_file" => {
-                let mut content = std::fs::read(text()?)
+                let path = Path::new(text()?);
+                let content = read_value(path)
                     .map_err(|error| invalid(&format!("the path of a file that this process can read: {error}")))?;
-                while matches!(content.last(), Some(b'\n' | b'\r')) {
-                    content.pop();
+                match name.trim_end_matches("_file") {
+                    // Members cannot change the secret one by one, so a new one would cut this process off.
+                    "secret" => self.secret = Some(content),
+                    part => self.set_certificate(part, content, rereadable(path)),
                 }
-                self.set(name.trim_end_matches("_file"), &content)?;
             }
             "insecure" => {
                 self.insecure = match &value.to_ascii_lowercase()[..] {
@@ -88,6 +91,18 @@ impl ClusterConfig {
             _ => return Err(unknown(&format!("the option {name:?}"))),
         }
         Ok(())
+    }
+
+    /// Sets `cert`, `key` or `ca`, and the file from which it is reread.
+    fn set_certificate(&mut self, part: &str, pem: Vec<u8>, path: Option<PathBuf>) {
+        let (values, files) = (self.certificates.get_or_insert_default(), &mut self.certificate_files);
+        let (value, file) = match part {
+            "cert" => (&mut values.cert, &mut files.cert),
+            "key" => (&mut values.key, &mut files.key),
+            _ => (&mut values.ca, &mut files.ca),
+        };
+        *value = pem;
+        *file = path;
     }
 }
 

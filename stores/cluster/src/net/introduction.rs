@@ -2,6 +2,7 @@
 //!
 //! The dialling process speaks first. One without the secret gets no response, so it learns nothing.
 
+use crate::net::certificate_error;
 use crate::net::connection::{Connection, Incoming};
 use crate::net::frame::{Frame, INTRODUCTION, Member, Part, split};
 use crate::net::tls::{PROOF, Role, Tls};
@@ -53,6 +54,8 @@ pub(crate) enum HandshakeError {
     /// The peer accepted the connection and did not respond. The kernel accepts connections for a paused process.
     TimedOut,
     WrongSecret,
+    /// One end has rejected the other's certificate, for this reason.
+    Certificate(String),
     OtherCluster(String),
     OtherVersion(u8),
     /// This process uses TLS, and the other one does not.
@@ -76,6 +79,7 @@ impl fmt::Display for HandshakeError {
                 )
             }
             HandshakeError::WrongSecret => f.write_str("it has another secret"),
+            HandshakeError::Certificate(reason) => f.write_str(reason),
             HandshakeError::OtherCluster(name) => write!(f, "it belongs to the cluster {name:?}"),
             HandshakeError::OtherVersion(version) => {
                 write!(f, "it has version {version} of the protocol, this process has version {VERSION}")
@@ -89,7 +93,11 @@ impl fmt::Display for HandshakeError {
 
 impl From<io::Error> for HandshakeError {
     fn from(error: io::Error) -> HandshakeError {
-        match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
+        let tls_error = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
+        if let Some(reason) = tls_error.and_then(certificate_error::describe) {
+            return HandshakeError::Certificate(reason);
+        }
+        match tls_error {
             Some(rustls::Error::InvalidMessage(_)) => HandshakeError::Plaintext,
             None if error.kind() == io::ErrorKind::UnexpectedEof => HandshakeError::Closed,
             _ => HandshakeError::Io(error),

@@ -9,6 +9,8 @@
 //! | `lookups` | resolves the listed names |
 //! | `targets` | which address to dial, and when |
 //! | `introduction`, `tls` | the handshake and authentication |
+//! | `credentials`, `renewal` | the current certificate for each new connection |
+//! | `certificate_error` | why a certificate was rejected |
 //! | `connection`, `frame` | buffering and framing |
 //! | `members` | membership and failure detection |
 //! | `clock` | the time, and pauses of this process |
@@ -18,23 +20,30 @@
 
 mod bypass;
 mod callers;
+mod certificate_error;
 mod clock;
 mod connection;
+mod credentials;
 mod fork;
 mod frame;
 mod hub;
 mod introduction;
 mod lookups;
 mod members;
+mod renewal;
 mod roster;
 mod routes;
 mod service;
 mod state;
 mod targets;
+#[cfg(test)]
+mod test_ca;
 mod tls;
 
 pub(crate) use connection::lock;
+pub(crate) use credentials::{Credentials, Renew};
 pub(crate) use hub::Hub;
 pub(crate) use lookups::system_resolver;
+pub(crate) use renewal::{CertificateFiles, LastGood, read_value, rereadable};
 pub(crate) use service::{Service, Settings};
 pub(crate) use tls::{Certificates, Tls};

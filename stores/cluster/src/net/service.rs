@@ -1,13 +1,16 @@
 //! The background tasks of a process: listening, resolving, dialling, reading and timers.
 
 use crate::net::connection::lock;
+use crate::net::credentials::Credentials;
 use crate::net::fork::NotInherited;
 use crate::net::frame::{Damaged, Frame};
 use crate::net::hub::{Dials, Hub, Joined, SEARCH, Search};
-use crate::net::introduction::{CALENDARS, CLOCKS, HANDOVER, HandshakeError, Introduction, QUOTAS, SLICES, introduce};
+use crate::net::introduction::{
+    CALENDARS, CLOCKS, HANDOVER, HandshakeError, Introduced, Introduction, QUOTAS, SLICES, introduce,
+};
 use crate::net::lookups::{Lookups, Resolution, Resolver};
 use crate::net::roster::Roster;
-use crate::net::tls::{Role, Tls};
+use crate::net::tls::Role;
 use crate::status::ClusterStatus;
 use ratelimit_core::driver::without_password;
 use ratelimit_shared::above_standard_streams_async;
@@ -46,7 +49,7 @@ pub(crate) struct Settings {
     pub(crate) cluster: String,
     /// Host and port of each process that may exist.
     pub(crate) addresses: Vec<String>,
-    pub(crate) tls: Option<Tls>,
+    pub(crate) tls: Option<Credentials>,
     /// Whether connections beyond this machine are allowed without TLS.
     pub(crate) insecure: bool,
     pub(crate) announce: Option<SocketAddr>,
@@ -193,7 +196,7 @@ impl Service {
     /// Authenticates an incoming connection.
     async fn welcome(self: Arc<Self>, socket: TcpStream, address: SocketAddr) {
         let address = SocketAddr::new(address.ip().to_canonical(), address.port());
-        match introduce(socket, Role::Listener, self.settings.tls.as_ref(), &self.me()).await {
+        match self.shake_hands(socket, Role::Listener).await {
             Ok(introduced) => {
                 if let Some(joined) = self.hub.attach(introduced, address, Role::Listener, None) {
                     self.spawn(self.clone().serve(joined));
@@ -203,6 +206,19 @@ impl Service {
             Err(HandshakeError::Closed | HandshakeError::TimedOut | HandshakeError::Io(_)) => {}
             Err(error) => self.warn(&format!("refused a connection from {}: {error}", address.ip())),
         }
+    }
+
+    /// Runs the handshake with the current certificate. If one is rejected, the error also says why no newer one is used.
+    async fn shake_hands(&self, socket: TcpStream, role: Role) -> Result<Introduced, HandshakeError> {
+        let Some(credentials) = &self.settings.tls else { return introduce(socket, role, None, &self.me()).await };
+        let tls = credentials.for_connection().await;
+        let mut result = introduce(socket, role, Some(&tls), &self.me()).await;
+        if let Err(HandshakeError::Certificate(reason)) = &mut result {
+            for problem in credentials.problems() {
+                reason.push_str(&format!("; in this process, {problem}"));
+            }
+        }
+        result
     }
 
     /// Dials each address when it is due.
@@ -283,10 +299,9 @@ impl Service {
             self.warn(&format!("{address} is on another machine; set a secret to connect with it"));
             return self.hub.dialled(address, None, false);
         }
-        let me = self.me();
         let attempt = async {
             let socket = above_standard_streams_async(TcpStream::connect(address)).await?;
-            introduce(socket, Role::Dialler, self.settings.tls.as_ref(), &me).await
+            self.shake_hands(socket, Role::Dialler).await
         };
         let mut attempt = std::pin::pin!(timeout(DIAL, attempt));
         let result = match timeout(RELAY_AFTER, &mut attempt).await {

@@ -1,13 +1,15 @@
 //! How processes prove that they belong to one cluster: by a shared secret, or by certificates.
 
+use crate::net::certificate_error::defect;
 use ratelimit_shared::OpenError;
 use ring::hmac;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls13_signature};
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{PemObject, SectionKind};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName, UnixTime};
 use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::ClientCertVerifier;
 use rustls::version::TLS13;
 use rustls::{CertificateError, ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection};
 use rustls::{Connection, DigitallySignedStruct, Error, SignatureScheme};
@@ -21,7 +23,7 @@ const MIN_SECRET: usize = 32;
 pub(crate) const PROOF: usize = 32;
 
 /// A process's certificate, its private key and the cluster's CA, in PEM format.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct Certificates {
     pub(crate) cert: Vec<u8>,
     pub(crate) key: Vec<u8>,
@@ -85,38 +87,24 @@ impl Tls {
     }
 
     /// Encrypts with certificates. Both ends must have one that `ca` signed.
-    pub(crate) fn with_certificates(files: &Certificates) -> Result<Tls, OpenError> {
-        let invalid =
-            |field: &str, error: &dyn fmt::Display| OpenError::Address(format!("{field} cannot be used: {error}"));
-        let read = |field: &str, pem: &[u8]| -> Result<Vec<CertificateDer<'static>>, OpenError> {
-            let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-            match found {
-                Ok(found) if found.is_empty() => Err(invalid(field, &"it has no certificate in PEM format")),
-                found => found.map_err(|error| invalid(field, &error)),
+    pub(crate) fn with_certificates(pem: &Certificates) -> Result<Tls, OpenError> {
+        Parsed::new(pem)?.into_tls()
+    }
+
+    /// As [`with_certificates`](Tls::with_certificates), but only if a peer with the same CA would accept them now.
+    pub(crate) fn with_valid_certificates(pem: &Certificates) -> Result<Tls, OpenError> {
+        // This error is logged, and the parser's own can quote a line of the key.
+        for (field, content) in [("cert", &pem.cert), ("key", &pem.key), ("ca", &pem.ca)] {
+            if <(SectionKind, Vec<u8>)>::pem_slice_iter(content).any(|section| section.is_err()) {
+                return Err(invalid(field, &"it is not in PEM format"));
             }
-        };
-        let chain = read("cert", &files.cert)?;
-        let key = PrivateKeyDer::from_pem_slice(&files.key).map_err(|error| invalid("key", &error))?;
-        let mut roots = RootCertStore::empty();
-        for authority in read("ca", &files.ca)? {
-            roots.add(authority).map_err(|error| invalid("ca", &error))?;
         }
-        let (provider, roots) = (provider(), Arc::new(roots));
-        let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build();
-        let ca = Some(servers.map_err(|error| invalid("ca", &error))?);
-        let servers = Arc::new(PeerVerifier { ca, provider: provider.clone() });
-        let clients = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build();
-        let clients = clients.map_err(|error| invalid("ca", &error))?;
-        let client = client(&provider)
-            .and_then(|builder| {
-                let builder = builder.dangerous().with_custom_certificate_verifier(servers);
-                builder.with_client_auth_cert(chain.clone(), key.clone_key())
-            })
-            .map_err(|error| invalid("cert or key", &error))?;
-        let server = server(&provider)
-            .and_then(|builder| builder.with_client_cert_verifier(clients).with_single_cert(chain, key))
-            .map_err(|error| invalid("cert or key", &error))?;
-        Ok(Tls::new(client, server, None))
+        let parsed = Parsed::new(pem)?;
+        match parsed.verify_own() {
+            Ok(()) => parsed.into_tls(),
+            Err(Error::InvalidCertificate(error)) => Err(OpenError::Address(format!("cert {}", defect(&error)))),
+            Err(error) => Err(invalid("cert", &error)),
+        }
     }
 
     fn new(mut client: ClientConfig, mut server: ServerConfig, secret: Option<hmac::Key>) -> Tls {
@@ -130,10 +118,7 @@ impl Tls {
     /// Starts a handshake.
     pub(crate) fn start(&self, role: Role) -> Result<Connection, Error> {
         let mut connection = match role {
-            Role::Dialler => {
-                let name = ServerName::IpAddress(std::net::Ipv4Addr::LOCALHOST.into());
-                Connection::Client(ClientConnection::new(self.client.clone(), name)?)
-            }
+            Role::Dialler => Connection::Client(ClientConnection::new(self.client.clone(), any_name())?),
             Role::Listener => Connection::Server(ServerConnection::new(self.server.clone())?),
         };
         connection.set_buffer_limit(None);
@@ -157,6 +142,72 @@ impl Tls {
             None => Ok(true),
         }
     }
+}
+
+/// A process's [`Certificates`], with the verifiers of its peers'.
+struct Parsed {
+    /// It is not empty.
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+    servers: Arc<PeerVerifier>,
+    clients: Arc<dyn ClientCertVerifier>,
+}
+
+impl Parsed {
+    fn new(pem: &Certificates) -> Result<Parsed, OpenError> {
+        let read = |field: &str, pem: &[u8]| -> Result<Vec<CertificateDer<'static>>, OpenError> {
+            let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+            match found {
+                Ok(found) if found.is_empty() => Err(invalid(field, &"it has no certificate in PEM format")),
+                found => found.map_err(|error| invalid(field, &error)),
+            }
+        };
+        let chain = read("cert", &pem.cert)?;
+        let key = PrivateKeyDer::from_pem_slice(&pem.key).map_err(|error| invalid("key", &error))?;
+        let mut roots = RootCertStore::empty();
+        for authority in read("ca", &pem.ca)? {
+            roots.add(authority).map_err(|error| invalid("ca", &error))?;
+        }
+        let (provider, roots) = (provider(), Arc::new(roots));
+        let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build();
+        let ca = Some(servers.map_err(|error| invalid("ca", &error))?);
+        let servers = Arc::new(PeerVerifier { ca, provider: provider.clone() });
+        let clients = WebPkiClientVerifier::builder_with_provider(roots, provider).build();
+        let clients = clients.map_err(|error| invalid("ca", &error))?;
+        Ok(Parsed { chain, key, servers, clients })
+    }
+
+    /// Verifies the process's own certificate for both ends of a connection.
+    fn verify_own(&self) -> Result<(), Error> {
+        let (cert, intermediates, now) = (&self.chain[0], &self.chain[1..], UnixTime::now());
+        self.servers.verify_server_cert(cert, intermediates, &any_name(), &[], now)?;
+        self.clients.verify_client_cert(cert, intermediates, now)?;
+        Ok(())
+    }
+
+    /// Fails if the key does not match the certificate.
+    fn into_tls(self) -> Result<Tls, OpenError> {
+        let (Parsed { chain, key, servers, clients }, provider) = (self, provider());
+        let client = client(&provider)
+            .and_then(|builder| {
+                let builder = builder.dangerous().with_custom_certificate_verifier(servers);
+                builder.with_client_auth_cert(chain.clone(), key.clone_key())
+            })
+            .map_err(|error| invalid("cert or key", &error))?;
+        let server = server(&provider)
+            .and_then(|builder| builder.with_client_cert_verifier(clients).with_single_cert(chain, key))
+            .map_err(|error| invalid("cert or key", &error))?;
+        Ok(Tls::new(client, server, None))
+    }
+}
+
+fn invalid(field: &str, error: &dyn fmt::Display) -> OpenError {
+    OpenError::Address(format!("{field} cannot be used: {error}"))
+}
+
+/// Rustls needs the name of a server, but [`PeerVerifier`] ignores it.
+fn any_name() -> ServerName<'static> {
+    ServerName::IpAddress(std::net::Ipv4Addr::LOCALHOST.into())
 }
 
 fn signed(connection: &Connection, role: Role) -> Result<[u8; PROOF + 1], Error> {

@@ -1,8 +1,8 @@
 use super::{DEADLINE, HandshakeError, Introduced, Introduction, MAGIC, VERSION, introduce};
 use crate::net::frame::{Frame, Member};
+use crate::net::test_ca::{Authority, expired, not_valid_yet, only_for_servers};
 use crate::net::tls::{Certificates, PROOF, Role, Tls};
 use crate::node::NodeId;
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use std::sync::mpsc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -118,29 +118,41 @@ async fn another_version_is_named() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn certificates_of_one_authority_are_accepted_and_others_are_not() {
-    struct Authority(String, Issuer<'static, KeyPair>);
-    let authority = |name: &str| {
-        let mut params = CertificateParams::new(vec![name.into()]).unwrap();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let key = KeyPair::generate().unwrap();
-        let pem = params.self_signed(&key).unwrap().pem();
-        Authority(pem, Issuer::new(params, key))
-    };
-    let (ours, theirs) = (authority("ours"), authority("theirs"));
-    let tls = |(signer, trusted): (&Authority, &Authority)| {
-        let key = KeyPair::generate().unwrap();
-        let cert = CertificateParams::new(vec!["app".into()]).unwrap().signed_by(&key, &signer.1).unwrap();
-        let (cert, key, ca) = (cert.pem().into(), key.serialize_pem().into(), trusted.0.clone().into());
-        Tls::with_certificates(&Certificates { cert, key, ca }).unwrap()
-    };
-    let (a, b) = (process("shop", 1), process("shop", 2));
-    let (at_a, at_b) = meet((&a, Some(&tls((&ours, &ours)))), (&b, Some(&tls((&ours, &ours))))).await;
-    assert_eq!((at_a.unwrap(), at_b.unwrap()), (b.clone(), a.clone()));
-    let (at_a, at_b) = meet((&a, Some(&tls((&theirs, &ours)))), (&b, Some(&tls((&ours, &ours))))).await;
-    assert!(at_a.is_err() && at_b.is_err(), "the process that dialled has a certificate of another authority");
-    let (at_a, at_b) = meet((&a, Some(&tls((&ours, &ours)))), (&b, Some(&tls((&theirs, &ours))))).await;
-    assert!(at_a.is_err() && at_b.is_err(), "the process that listens has a certificate of another authority");
+async fn certificates_of_one_authority_are_accepted() {
+    let (ca, a, b) = (Authority::new(), process("shop", 1), process("shop", 2));
+    let [first, second] = [ca.issue(), ca.issue()].map(|set| Tls::with_certificates(&set).unwrap());
+    let (at_a, at_b) = meet((&a, Some(&first)), (&b, Some(&second))).await;
+    assert_eq!((at_a.unwrap(), at_b.unwrap()), (b, a));
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_ends_name_what_is_wrong_with_a_certificate() {
+    let (ca, a, b) = (Authority::new(), process("shop", 1), process("shop", 2));
+    let good = Tls::with_certificates(&ca.issue()).unwrap();
+    let foreign = Certificates { ca: ca.issue().ca, ..Authority::new().issue() };
+    for (set, defect, alert) in [
+        (ca.issue_with(expired), "has expired", "has expired or is not valid yet"),
+        (ca.issue_with(not_valid_yet), "is not valid yet", "has expired or is not valid yet"),
+        (foreign, "is not signed by this process's CA", "is not signed by the CA that it trusts"),
+    ] {
+        let bad = Tls::with_certificates(&set).unwrap();
+        let expected =
+            [format!("it rejects this process's certificate, which {alert}"), format!("its certificate {defect}")];
+        let (at_a, at_b) = meet((&a, Some(&bad)), (&b, Some(&good))).await;
+        assert_eq!([at_a, at_b].map(certificate_error), expected, "the dialler's is wrong");
+        let (at_a, at_b) = meet((&a, Some(&good)), (&b, Some(&bad))).await;
+        assert_eq!([at_b, at_a].map(certificate_error), expected, "the listener's is wrong");
+    }
+    let server = Tls::with_certificates(&ca.issue_with(only_for_servers)).unwrap();
+    let (at_a, at_b) = meet((&a, Some(&server)), (&b, Some(&good))).await;
+    assert!([at_a, at_b].map(certificate_error).iter().all(|it| it.ends_with("both client and server use")));
+    let (at_a, at_b) = meet((&a, Some(&secret(SECRET))), (&b, Some(&good))).await;
+    assert_eq!([at_a, at_b].map(certificate_error), ["it requires a certificate", "it has no certificate"]);
+}
+
+fn certificate_error(result: Result<Introduction, HandshakeError>) -> String {
+    let Err(HandshakeError::Certificate(reason)) = result else { panic!("{result:?}") };
+    reason
 }
 
 #[tokio::test(start_paused = true)]
