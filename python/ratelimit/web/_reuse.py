@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Any, TypeVar
 
-from .exchange import NAMES, RETRY_AFTER
+from ._headers import NAMES, RETRY_AFTER
 
 Response = TypeVar("Response")
 Headers = list[tuple[str, str]]

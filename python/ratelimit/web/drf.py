@@ -18,12 +18,12 @@ from ._limiters import only_counts
 from ._report import report_once
 from ._request import carrier
 from ._targets import wrong_target
-from .django import DjangoRequest
 from .django._inner_requests import join_exchange
 from .django._leases import release_after_view
+from .django._request import DjangoRequest
 from .django._responses import response_of
 from .django._routes import class_and_action
-from .exchange import NAME, Denial, Exchange, Withdrawn
+from .exchange import NAME, Denial, Exchange, PreviewExchange, Withdrawn
 from .limit import RateLimit
 
 MISSING_MIDDLEWARE = (
@@ -158,8 +158,7 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
 
     def _preview(self, request: ThrottledRequest, is_default: bool) -> float | None:
         """Returns the wait if the limit is spent too. It takes no permit, and cannot turn the denial into an error."""
-        preview = Exchange()
-        preview.is_preview = True
+        preview = PreviewExchange()
         with suppress(Exception):
             run(self._limit.decide(request, preview, is_default))
             check = preview.previewed

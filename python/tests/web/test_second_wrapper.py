@@ -13,6 +13,7 @@ from rest_framework.decorators import api_view, throttle_classes
 from starlette.responses import Response
 
 from ratelimit.web import RateLimit
+from ratelimit.web.django import RateLimitMiddleware
 
 
 def fail(*_):
@@ -94,3 +95,31 @@ def test_a_unit_test_can_reuse_a_stand_in_for_the_request():
     request = SimpleNamespace(META=environ_of(Request()))
     view = RateLimit("sliding 1/hour").django(lambda _: HttpResponse())
     assert [view(request).status_code for _ in range(3)] == [200, 429, 429]
+
+
+def test_a_unit_test_of_the_middleware_can_return_a_stand_in_for_the_response():
+    assert RateLimitMiddleware(lambda _: "stand-in")(RequestFactory().get("/")) == "stand-in"
+
+
+def backend_in_wsgi(limit):
+    return limit.wsgi(flask.Response())
+
+
+def backend_in_flask(limit):
+    app = flask.Flask("backend")
+    app.get("/")(lambda: "")
+    return limit.flask(app)
+
+
+@pytest.mark.parametrize("backend_in", [backend_in_wsgi, backend_in_flask])
+def test_an_application_that_a_throttled_view_calls_cannot_refund_that_view(backend_in):
+    backend = backend_in(RateLimit("sliding 9/hour", name="backend"))
+
+    @api_view()
+    @throttle_classes([RateLimit("sliding 2/hour", name="login", refund_if=[200]).drf])
+    def view(request):
+        assert ask_wsgi(backend, request.META).status == 200
+        return HttpResponse(status=401)
+
+    with django_site("wsgi", [path("", view)], MIDDLEWARE=[]) as app:
+        assert [call(app).status for _ in range(3)] == [401, 401, 429]

@@ -17,7 +17,7 @@ from .._limiters import only_counts
 from .._report import report_once
 from .._request import Request
 from .._rule import Rule
-from ..exchange import Check, Denial, Exchange, Preview
+from ..exchange import Check, Denial, Exchange, Preview, PreviewExchange
 
 KEY_PREFIX = "unreached"
 WATCH_S = 3600
@@ -98,8 +98,7 @@ class EarlyEnds:
 
 async def preview(default: Rule, request: Request, is_ahead: bool) -> Preview:
     """Returns how a default would check a request, with the key for early ends."""
-    exchange = Exchange()
-    exchange.is_preview = True
+    exchange = PreviewExchange()
     try:
         await default.decide(request, exchange, ())
         if (check := exchange.previewed) is not None:
