@@ -74,7 +74,9 @@ impl IncrementsError {
         match self {
             IncrementsError::Argument(error) => error.message(),
             IncrementsError::NotOneFixedWindow => {
-                "a store that only counts needs one fixed window, such as \"100/minute\"".into()
+                "a store that only counts needs one fixed window, such as \"100/minute\"; \
+                 replace the increment function with a built-in store"
+                    .into()
             }
         }
     }

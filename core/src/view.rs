@@ -9,8 +9,8 @@ use crate::policy::{Policy, PolicyData, stack_text};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-const SHAPE_RULE: &str =
-    "the limiter's own text with other numbers of permits: the same algorithms and windows, in the same order";
+const SHAPE_RULE: &str = "the limiter's own text with other numbers of permits: the same algorithms and windows, in the same order \
+    as in its policy string";
 const SLIDING_RULE: &str = "a sliding window where the limiter has one; write sliding before the number";
 
 /// For each policy, the permits that a bucket gains in the period of the limiter's own, or 0 for a window.

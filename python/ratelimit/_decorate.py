@@ -62,7 +62,10 @@ class Permits:
     def _read(self, args: tuple[Any, ...], options: dict[str, Any]) -> "tuple[Handle, Key, int]":
         limiter = self._limiter(*args, **options) if callable(self._limiter) else self._limiter
         if not isinstance(limiter, _Handle):
-            raise TypeError(f"policies returned {type(limiter).__name__}, must return a limiter: api.with_limits(text)")
+            raise TypeError(
+                f"policies returned {type(limiter).__name__}, must return a limiter: api.with_limits(text), where api "
+                "is a limiter and text a policy string"
+            )
         key = self._key(*args, **options) if callable(self._key) else self._key
         return limiter, key, self._cost(*args, **options) if callable(self._cost) else self._cost
 

@@ -296,7 +296,9 @@ def limit(
     if not (isinstance(policies, Handle) or callable(policies)):
         policies = Limiter(policies, max_identities=max_identities, clock=clock, lockout_ms=lockout_ms)
     elif (max_identities, clock, lockout_ms) != (DEFAULT_MAX_IDENTITIES, None, None):
-        raise TypeError("the limiter is made already, so give max_identities, clock and lockout_ms to it")
+        raise TypeError(
+            "the limiter is made already, so give max_identities, clock and lockout_ms to it when you create it"
+        )
     elif callable(policies) and key is None:
         # This also catches the decorator used without parentheses.
         raise TypeError('policies is a function, which needs key. For one limit write @ratelimit.limit("5/minute")')

@@ -68,7 +68,7 @@ pub unsafe extern "C" fn ratelimit_throttle_warning(message: *const c_char) -> *
 /// What `ratelimit_on_warning` has set.
 static PROCESS_CALLBACK: RwLock<Option<WarningCallback>> = RwLock::new(None);
 
-const FORKED: &CStr = c"the process has forked since the limiter was made: parent and child count separately";
+const FORKED: &CStr = c"the process has forked since the limiter was created: parent and child have separate counters";
 
 /// How many forks there were between the process that loaded the library and this one.
 static FORKS: AtomicU64 = AtomicU64::new(0);

@@ -51,7 +51,7 @@ func (c *charge) refundIf(test func(status int) bool, status int, release func(c
 // recoverRefund, when deferred, turns a panic into a warning.
 func (c *charge) recoverRefund() {
 	if cause := recover(); cause != nil {
-		c.limit.warn(fmt.Sprint("refund_failed: permits were not given back: ", cause,
+		c.limit.warn(fmt.Sprint("refund_failed: the request was not refunded: ", cause,
 			"; RefundIf must not panic, and the limiter must stay open until the server has shut down"))
 	}
 }

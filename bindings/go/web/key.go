@@ -42,7 +42,7 @@ func ByIP(options ratelimit.ClientOptions) Key {
 			key = "unknown"
 		}
 		if isUntrusted {
-			l.warn("untrusted_forwarding_field: a request has a forwarding field, but its peer is not a trusted proxy, " +
+			l.warn("untrusted_forwarding_field: a request has a forwarding header, but its peer is not a trusted proxy, " +
 				"so the key is the peer's address; if the peer is your proxy, add it to TrustedNetworks" + seeProxies)
 		}
 		if key == "unknown" {
@@ -98,7 +98,7 @@ func By(function func(*http.Request) string) Key {
 	return Key{find: func(l *Limit, r *http.Request) ([]string, bool) {
 		key := function(r)
 		if key == "" {
-			l.warnOfMissingKey("for which the key function returns an empty text")
+			l.warnOfMissingKey("for which the key function returns an empty string")
 		}
 		return []string{key}, key != ""
 	}}

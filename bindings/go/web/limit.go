@@ -294,7 +294,7 @@ func (l *Limit) decideWithoutKey(w http.ResponseWriter, r *http.Request, e *exch
 // warnOfMissingKey warns about a request without a key, unless an option says how to handle it.
 func (l *Limit) warnOfMissingKey(which string) {
 	if !l.options.DenyMissingKey && !l.options.AllowMissingKey {
-		l.warn("missing_key: a request " + which + " is not limited; set DenyMissingKey to refuse such requests, or " +
+		l.warn("missing_key: a request " + which + " is not limited; set DenyMissingKey to deny such requests, or " +
 			"AllowMissingKey if they are meant to pass")
 	}
 }

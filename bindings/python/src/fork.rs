@@ -6,7 +6,7 @@ use crate::warning;
 use pyo3::prelude::*;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-const MESSAGE: &str = "the process has forked since the limiter was made: parent and child count apart";
+const MESSAGE: &str = "the process has forked since the limiter was created: parent and child have separate counters";
 
 /// The number of forks between this process and the one that loaded the module.
 static FORKS: AtomicU64 = AtomicU64::new(0);

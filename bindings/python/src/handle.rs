@@ -331,7 +331,7 @@ impl Handle {
     }
 
     fn __getnewargs_ex__<'py>(&self, py: Python<'py>) -> PyResult<((Bound<'py, PyTuple>,), Bound<'py, PyDict>)> {
-        let stores = if ratelimit_any::HAS_FILE_STORE { "a folder or Redis" } else { "Redis" };
+        let stores = if ratelimit_any::HAS_FILE_STORE { "a folder or Redis (file:// or redis://)" } else { "Redis" };
         let advice = format!("Make it in each process, or use {stores}");
         let reject = |why| PyTypeError::new_err(format!("cannot pickle this limiter: {why}. {advice}"));
         Ok(((self.policies(py)?,), self.opening.get()?.portable.as_ref().map_err(reject)?.bind(py).copy()?))

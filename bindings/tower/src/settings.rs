@@ -20,9 +20,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 const MISSING_KEY: &str = "missing_key: a request for which the key function returns None is not limited; set \
-    on_missing_key to Deny to refuse such requests, or to Allow if they are meant to pass";
+    on_missing_key to Deny if such requests must not pass, or to Allow if they may";
 const REFUND_PANICKED: &str =
-    "refund_failed: permits were not given back, because refund_if panicked; let it return true or false";
+    "refund_failed: the request was not refunded, because refund_if panicked; let it return true or false";
 
 pub(crate) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 type Choose = dyn Fn(&Parts) -> Result<Picked, BoxError> + Send + Sync;
@@ -232,10 +232,10 @@ impl Settings {
             (false, true) => "refund_if",
             (false, false) => return,
         };
-        let file_store = if cfg!(all(target_os = "linux", target_endian = "little")) { "a folder, " } else { "" };
+        let file_store = if cfg!(all(target_os = "linux", target_endian = "little")) { "the file store, " } else { "" };
         self.warned_of_option.warn(&format!(
-            "ignored_option: the store of this limit only counts requests, so each takes one permit and keeps it; \
-             leave out {ignored}, or use {file_store}Redis or a cluster"
+            "ignored_option: the store of this limit is an increment function, so each request takes one permit and \
+             keeps it; leave out {ignored}, or use {file_store}Redis or a cluster"
         ));
     }
 

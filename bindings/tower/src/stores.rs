@@ -43,7 +43,7 @@ fn undo(handle: &Handle, key: &RequestKey, decision: &Decision) -> BoxFuture<'st
 fn await_refund(pending: Pending<Result<u32, CallError>>) -> BoxFuture<'static, ()> {
     Box::pin(async {
         if let Err(error) = pending.await {
-            crate::warning::warn(&format!("refund_failed: permits were not given back: {error}"));
+            crate::warning::warn(&format!("refund_failed: the request was not refunded: {error}"));
         }
     })
 }

@@ -141,7 +141,8 @@ impl Places {
 }
 
 /// The message for a store that cannot hold leases.
-pub const UNSUPPORTED_STORE: &str = "store can only count calls; a concurrency limit needs one of the built-in stores";
+pub const UNSUPPORTED_STORE: &str =
+    "store can only count calls; a concurrency limit needs one of the built-in stores, not an increment function";
 
 impl fmt::Debug for Places {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -68,10 +68,16 @@ impl Error {
                 }
             }
         }
-        match self.offset() {
-            Some(offset) => fill(f, " (at offset *)", &[Decimal::of(offset as u64).as_str()]),
-            None => Ok(()),
+        if let Some(offset) = self.offset() {
+            fill(f, " (at offset *)", &[Decimal::of(offset as u64).as_str()])?;
         }
+        // This follows the offset, because programs may match the whole text before it.
+        if let Error::SlidingLogTooLong { window_ms, .. } = self
+            && let Some(step) = advised_step(*window_ms)
+        {
+            fill(f, ". To allow this many permits, add \"by *\" to the policy string", &[step])?;
+        }
+        Ok(())
     }
 }
 

@@ -11,8 +11,8 @@ use alloc::vec::Vec;
 
 /// The warning to log once when a request has an [`untrusted_field`](Client::untrusted_field). It begins with a code
 /// that is the same in every language.
-pub const UNTRUSTED_FIELD: &str = "untrusted_forwarding_field: a request has a forwarding field, but its peer is not \
-    a trusted proxy, so the key is the peer's address; if the peer is your proxy, add it to trusted_proxies; see \
+pub const UNTRUSTED_FIELD: &str = "untrusted_forwarding_field: a request has a forwarding header, but its peer is \
+    not a trusted proxy, so the key is the peer's address; if the peer is your proxy, add it to trusted_proxies; see \
     \"Proxies\" in the manual (docs/guides/proxies.md)";
 
 /// The maximum number of entries, from the right, to compare with an untrusted peer. A client can send any number.
@@ -96,7 +96,11 @@ impl ByIp {
         };
         let field = options.forwarding_field.to_ascii_lowercase();
         if !is_token(&field) {
-            return Err(Error::malformed_text(Field::ForwardingField, &options.forwarding_field, "a valid field name"));
+            return Err(Error::malformed_text(
+                Field::ForwardingField,
+                &options.forwarding_field,
+                "a valid field name, such as the header x-real-ip",
+            ));
         }
         let ipv6_prefix = Field::Ipv6Prefix.judge(options.ipv6_prefix)?;
         Ok(ByIp { trusted, field, ipv6_prefix: u8::try_from(ipv6_prefix).unwrap_or(128) })

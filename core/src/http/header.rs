@@ -29,7 +29,7 @@ pub fn header_key<'a>(lines: &[&'a [u8]]) -> Option<Cow<'a, [u8]>> {
 /// ```
 #[must_use]
 pub fn missing_header_warning(name: &str) -> String {
-    let rule = " is not limited; set on_missing_key to deny to refuse such requests";
+    let rule = " is not limited; set on_missing_key to deny if such requests must not pass";
     ["missing_key: a request without the header ", name, rule].concat()
 }
 

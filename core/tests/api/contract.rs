@@ -253,3 +253,11 @@ fn waits_are_available_as_durations() {
     assert_eq!(waits(3), Ok((None, Duration::ZERO)));
     assert_eq!(limiter.usage("ada")[0].reset_after(), MINUTE);
 }
+
+#[test]
+fn a_sliding_window_that_is_too_large_ends_its_error_with_a_remedy_that_works() {
+    let message = "sliding 200000/60m".parse::<Policy>().unwrap_err().to_string();
+    let remedy = r#"(at offset 8). To allow this many permits, add "by minute" to the policy string"#;
+    assert!(message.ends_with(remedy), "{message}");
+    assert!("sliding 200000/60m by minute".parse::<Policy>().is_ok());
+}

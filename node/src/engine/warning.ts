@@ -1,3 +1,4 @@
+import { camelCased, engine } from "./engine.js";
 import { wrongType } from "./error.js";
 
 /** A problem worth logging, such as a store failure or an option that has no effect. */
@@ -36,9 +37,13 @@ export function onWarning(handle: Handler): void {
   handler = handle;
 }
 
-/** Returns whether warnings go to the console, because no handler is set. */
-export function usesConsole(): boolean {
-  return handler === toConsole;
+/** The options and methods that the engine's warnings spell as Python and Rust do. */
+const SNAKE_CASED = /(^|[ .])(max_identities|with_limits)\b/g;
+
+/** Takes the engine's queued warnings, and gives them JavaScript's names. */
+export function storeWarnings(): Warning[] {
+  const messages = engine.warnings(handler === toConsole);
+  return messages.map((message) => ({ code: "store", message: message.replace(SNAKE_CASED, camelCased) }));
 }
 
 /** Holds a warning back until the first limiter is created. */

@@ -8,7 +8,7 @@ import {
 import { pack } from "../engine/key.js";
 import type { Handle, Options } from "./options.js";
 import { type Policies, adviseOneString, numbersOf, isPolicyString } from "../engine/policy.js";
-import { report, flushWarnings, usesConsole } from "../engine/warning.js";
+import { report, flushWarnings, storeWarnings } from "../engine/warning.js";
 
 /** Returns the addon, or throws an error that says how to get it. */
 export function native(field: string, what: string, instead = ""): Native {
@@ -97,7 +97,7 @@ export function openStore(policies: Policies, options: Options & { refusalMemory
 /** Wraps a newly opened limiter, and reports the warnings from opening it. */
 export function adopt(limiter: number, traits: Counts["traits"]): Counts {
   const counts = new Counts(limiter, traits);
-  for (const message of engine.warnings(usesConsole())) report({ code: "store", message });
+  for (const warning of storeWarnings()) report(warning);
   return counts;
 }
 

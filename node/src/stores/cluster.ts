@@ -79,7 +79,7 @@ function pairs(options: ClusterOptions): (string | Uint8Array)[] {
  */
 export function network(): Native {
   const swap = 'another database by swapStore(…) (see "Your own database" in the manual)';
-  const instead = `redisThrough((args) => client.sendCommand(args)), ${swap}, or give a function as store`;
+  const instead = `redisThrough((args) => client.sendCommand(args)), ${swap}, or give a function as store (an increment function)`;
   const addon = native("store", "a store at an address", `. Without the addon use your own Redis client by ${instead}`);
   addon.listen();
   return addon;

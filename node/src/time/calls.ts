@@ -8,7 +8,7 @@ import { type ManualClock, sleepersOf } from "./clock.js";
 import { type Decision, read } from "../engine/decision.js";
 import { engine, hot } from "../engine/engine.js";
 import type { Sleeper } from "./sleepers.js";
-import { reportLater, usesConsole } from "../engine/warning.js";
+import { reportLater, storeWarnings } from "../engine/warning.js";
 
 /** What a pending call needs from its limiters. */
 export interface CallTarget {
@@ -77,7 +77,7 @@ export function drainEvents(): void {
 }
 
 function dispatchStores(): void {
-  for (const message of engine.warnings(usesConsole())) reportLater({ code: "store", message });
+  for (const warning of storeWarnings()) reportLater(warning);
   hooks.sendRequest?.();
 }
 

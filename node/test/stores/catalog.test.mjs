@@ -28,7 +28,7 @@ function run(where, code) {
 function assertWarnsOfEdit(where, open) {
   assert.equal(run(where, `await ${open}("${OLD}", where).check("ada");`), "");
   const [warning, ...rest] = run(where, `await ${open}("${NEW}", where).check("ada");`).trim().split("\n");
-  assert.ok(warning.endsWith(`write shared("${OLD}", ...).with_limits("${NEW}")`) && rest.length === 0, warning);
+  assert.ok(warning.endsWith(`write shared("${OLD}", ...).withLimits("${NEW}")`) && rest.length === 0, warning);
 }
 
 for (const store of process.platform === "linux" ? [url, `file://${directory}`] : [url]) {

@@ -180,7 +180,7 @@ test("wrong stores are errors", () => {
   const make = (store, api = { shared }) => () => api.shared("5/minute", { name: "login", store });
   assert.throws(make("http://example"), { code: "malformed", field: "store" });
   assert.throws(make(5), { code: "wrong_type", message: /^store is 5, must be an address such as "redis:/ });
-  const needsAddon = /^a store at an address needs the native addon.*give a function as store$/;
+  const needsAddon = /^a store at an address needs the native addon.*give a function as store \(an increment function\)$/;
   assert.throws(make(redis.url, wasm), { code: "unsupported", message: needsAddon });
   assert.throws(() => wasm.Cluster.join([]), { code: "unsupported", message: needsAddon });
   assert.throws(() => Cluster.join(["127.0.0.1:1"], { listen: "nowhere" }), { code: "malformed" });

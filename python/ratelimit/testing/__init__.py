@@ -148,14 +148,17 @@ def clear_limits(*, everything: bool = False) -> None:
         _clear_memory()
         _free_places(with_own_clock=True)
     if in_use.has_overflowed:
-        report_once("not_cleared: a plan function has returned too many limits for clear_limits. Keep those limiters")
+        report_once(
+            "not_cleared: a plan function has returned too many limiters that were then garbage collected, so "
+            "clear_limits cannot clear them all. Keep references to them, for example in a dictionary"
+        )
     for limiter in in_use.to_clear():
         if only_counts(limiter):
-            report_once("not_cleared: clear_limits cannot clear a store that is a function. Empty its table yourself")
+            report_once("not_cleared: clear_limits cannot clear an increment function. Empty its table yourself")
         elif has_swap_store(limiter):
             report_once("not_cleared: clear_limits cannot clear a swap store. Empty its table yourself")
         elif has_async_client(limiter):
-            report_once("not_cleared: clear_limits cannot use an async client of Redis. Write await limiter.aclear()")
+            report_once("not_cleared: clear_limits cannot use an async Redis client. Write await limiter.aclear()")
         else:
             limiter.clear()
 

@@ -36,8 +36,8 @@ class Denial(NamedTuple):
             return self._replace(content_type="application/json", body=json.dumps(custom).encode())
         if custom is not None:
             report_once(
-                f"wrong_result: on_denied returned {type(custom).__name__}, so the usual refusal is sent. Return a "
-                "response, text, a dict or None"
+                f"wrong_result: on_denied returned {type(custom).__name__}, so the default denial is sent. Return a "
+                "response, a string, a dict or None"
             )
         return self
 

@@ -44,7 +44,10 @@ class Limiters:
         self._by_policies: dict[tuple[Policy, ...], AnyLimiter] = {}
         if "store" not in self.options:
             if given := [name for name in STORE_OPTIONS if name in self.options]:
-                advice = 'For a limiter or its views give the option to shared(...). For a text add store="memory://"'
+                advice = (
+                    'For a limiter or its views give the option to shared(...). For a text add store="memory://". '
+                    'A text is a policy string, such as "100/minute"'
+                )
                 raise TypeError(f"{given[0]} is given without a store. {advice}")
         elif not self._name:
             raise TypeError('store is given without a name, which tells limits in a store apart. Add name="api"')

@@ -57,7 +57,10 @@ async def settle(limiter: AnyLimiter, key: Key, decision: Decision | None, cost:
     arguments = (key,) if cost == "reset" else (key, decision) if cost is None else (key, decision, cost)
     try:
         if only_counts(limiter):
-            report_once(f"ignored_option: {name} has no effect, because the store only counts. Use another store")
+            report_once(
+                f"ignored_option: {name} has no effect, because the store is an increment function. Use a built-in "
+                "store"
+            )
         elif can_wait and isinstance(limiter, SharedLimiter):
             await getattr(limiter, f"a{name}")(*arguments)
         elif has_async_client(limiter):

@@ -15,7 +15,7 @@ SERVERS = re.compile(r"\b(daphne|fastapi|granian|gunicorn|hypercorn|uvicorn)\b")
 OPTION = re.compile(r"(?:-w|--workers)(?:=?(\d+))?")
 
 SPLIT_OVER_WORKERS = (
-    "split_over_workers: this server has {0} worker processes and each counts for itself, so a client can use each "
+    "split_over_workers: this server has {0} worker processes, each with its own counters, so a client can use each "
     "limit {0} times. Give the limit a name and a store that all workers share, such as {1}"
 )
 FILE_STORE = (
@@ -23,7 +23,7 @@ FILE_STORE = (
     "local directory of the application"
 )
 SPOOFABLE_ADDRESS = (
-    "spoofable_address: Uvicorn believes X-Forwarded-For from everybody, so each client can choose its address. Write "
+    "spoofable_address: Uvicorn trusts X-Forwarded-For from every peer, so each client can choose its address. Write "
     f"by_ip(trusted_proxies=...) with the number for your platform. {SEE_PROXIES}"
 )
 

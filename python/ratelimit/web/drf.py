@@ -27,8 +27,8 @@ from .exchange import NAME, Denial, Exchange, PreviewExchange, Withdrawn
 from .limit import RateLimit
 
 MISSING_MIDDLEWARE = (
-    "missing_middleware: throttles hold, but clients get no RateLimit fields and refund_if is not asked. Add "
-    '"ratelimit.web.django.RateLimitMiddleware" to MIDDLEWARE'
+    "missing_middleware: throttles are enforced, but responses have no RateLimit headers and refund_if is never "
+    'called. Add "ratelimit.web.django.RateLimitMiddleware" to MIDDLEWARE'
 )
 
 

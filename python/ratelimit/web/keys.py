@@ -51,7 +51,7 @@ class KeySource(ABC):
         """Returns the warning to log when a request goes unlimited because it has no key."""
         return (
             f'missing_key: {self._describe()} gave no key, so a request is not limited. Write on_missing_key="deny" to '
-            'refuse such requests, or on_missing_key="allow" if that is intended'
+            'deny such requests, or on_missing_key="allow" if that is intended'
         )
 
 

@@ -14,7 +14,7 @@ from interpreter import said
 import ratelimit
 from ratelimit import Limiter, ManualClock, _process
 
-MESSAGE = "the process has forked since the limiter was made: parent and child count apart"
+MESSAGE = "the process has forked since the limiter was created: parent and child have separate counters"
 
 
 FORKS = """

@@ -105,7 +105,7 @@ def test_one_name_with_two_limits_is_reported(tmp_path: Path, caplog: pytest.Log
     with caplog.at_level(logging.WARNING, logger="ratelimit"):
         second = Limiter("6/minute", name="login", path=tmp_path)
     assert [vars(record)["ratelimit_warning"] for record in caplog.records] == ["store"]
-    assert "they count apart" in caplog.text
+    assert "they have separate counters" in caplog.text
     assert (first.allow("ada"), second.remaining("ada")) == (True, 6)
 
 

@@ -70,7 +70,7 @@ fn a_function_of_the_caller_counts() {
         assert!(ratelimit_is_degraded(&without) && without.kind == 0);
         let (mut decision, mut number) = (UNTOUCHED, 7);
         assert_eq!(ratelimit_check(limiter, &ada, 2, 0, &mut decision), RATELIMIT_UNSUPPORTED);
-        assert_eq!(message(), "this store counts single calls only, so cost must be 1");
+        assert!(message().starts_with("this store counts single calls only, so cost must be 1; replace the increment"));
         assert_eq!(ratelimit_peek(limiter, &ada, 1, 0, &mut decision), RATELIMIT_UNSUPPORTED);
         assert_eq!(ratelimit_len(limiter, &mut number), RATELIMIT_UNSUPPORTED);
         assert_eq!((decision, number), (UNTOUCHED, 7));
@@ -115,7 +115,9 @@ fn a_store_that_cannot_be_used_is_refused() {
     let sliding = ratelimit_policy { algorithm: 3, ..POLICY[0] };
     let wrong_policy = ratelimit_config { policies: &sliding, ..with_store("login", None, &counts) };
     assert_eq!(open(&wrong_policy).0, RATELIMIT_UNSUPPORTED);
-    assert_eq!(message(), "a store that only counts needs one fixed window, such as \"100/minute\"");
+    let expected = "a store that only counts needs one fixed window, such as \"100/minute\"; \
+        replace the increment function with a built-in store";
+    assert_eq!(message(), expected);
     let no_name = ratelimit_config { name: ptr::null(), name_length: 0, ..with_store("", None, &counts) };
     assert_eq!(open(&no_name), (RATELIMIT_MALFORMED, "name", null_mut()));
     let unknown = with_store("login", Some("http://127.0.0.1"), &counts);

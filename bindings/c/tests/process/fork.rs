@@ -137,7 +137,7 @@ fn a_child_is_warned_once_of_each_limiter_that_is_older_than_it() {
     assert_eq!((check(old), check(silent), warned()), (1, 1, 0));
     let told = in_child(|| {
         let once = (check(old), warned()) == (0, 1) && (check(old), warned()) == (0, 1);
-        let expected = "the process has forked since the limiter was made: parent and child count separately";
+        let expected = "the process has forked since the limiter was created: parent and child have separate counters";
         let said = *warnings.lock().expect("no test panics with it") == [(1, expected.to_owned())];
         let young = limiter(Some(warn), &warnings);
         let quiet = (check(young), check(silent), warned()) == (1, 0, 1);

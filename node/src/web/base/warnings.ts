@@ -32,5 +32,5 @@ export function ignored(warn: Warn, option: string, why: string): void {
 
 /** Reports that `onDenied` gave no response. */
 export function noResponse(warn: Warn, example: string): void {
-  warn("wrong_result", `onDenied did not answer a refused request. Write onDenied: ${example}`, "onDenied");
+  warn("wrong_result", `onDenied gave no response. Write onDenied: ${example}`, "onDenied");
 }

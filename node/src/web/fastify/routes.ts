@@ -129,7 +129,7 @@ function lateHooks(route: Route, isNotFound: boolean, hooksOf: HooksOf, warn: Wa
       if (isNotFound) return { ...hook, name: "preHandler" };
       // The first hook after the route's own `onRequest`, which may authenticate.
       if (hook.name === "onRequest") return { ...hook, name: "preParsing" };
-      report(`is asked before the route's own ${hook.name}. ${instead}`);
+      report(`is checked before the route's own ${hook.name}. ${instead}`);
       return hook;
     });
   } catch (error) {

@@ -64,8 +64,8 @@ export class Plans {
       found = known.get(settings + canonical) ?? { limiter: this.#make(policies, named), maxIdentities };
       known.set(written, found).set(settings + canonical, found);
       if (++known.count > MANY_PLANS) {
-        const effect = "Each has its own counts and stays in memory. Return one of a few limits";
-        this.#warn("many_plans", `the function for the limit has returned over ${MANY_PLANS} different limits. ${effect}`);
+        const effect = "Each has its own counters and stays in memory. Return one of a few limits";
+        this.#warn("many_plans", `the plan function has returned over ${MANY_PLANS} different limits. ${effect}`);
       }
     }
     if (found.maxIdentities !== maxIdentities) {

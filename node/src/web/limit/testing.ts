@@ -5,7 +5,7 @@ import type { RequestLimiter } from "../base/limiter.js";
 import { warnOnce } from "../base/warnings.js";
 
 const MAX_DROPPED = 1024;
-const NOT_CLEARED = "clearLimits cannot clear a store or a limiter of your own. Remove its counts in your test";
+const NOT_CLEARED = "clearLimits cannot clear a store or a limiter of your own. Reset its counters in your test";
 
 const collected = finalizer(drop);
 const warn = warnOnce();
@@ -54,7 +54,7 @@ function* inUse(): Generator<[limiter: { clear?(): unknown }, Registered]> {
     else yield [limiter, reference];
   }
   if (attached.dropped.size > MAX_DROPPED) {
-    warn("not_cleared", "a plan function has returned too many limits for clearLimits. Keep those limiters", "dropped");
+    warn("not_cleared", "a plan function has returned too many limits for clearLimits. Keep references to their limiters", "dropped");
   }
   for (const [identity, reference] of [...attached.dropped]) {
     attached.dropped.delete(identity);

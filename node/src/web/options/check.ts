@@ -64,12 +64,13 @@ export function checkLimitOptions<R, C>(
   if (runtime === "workerd" && "store" in options && store === undefined) {
     warn(
       "split_over_workers",
-      "store is undefined, so each isolate counts for itself. Add its binding to Wrangler's file",
+      "store is undefined, so each isolate has its own counters. Add its binding to Wrangler's file",
     );
   }
   // `store: process.env.REDIS_URL` can be undefined, for example in development.
   for (const option of inheritsStore || "store" in options ? [] : OF_A_STORE) {
-    const advice = 'For a limiter or its views give the option to shared(…). For a text add store: "memory://"';
+    const advice = 'For a limiter or its views give the option to shared(…). For a text add store: "memory://". ' +
+      "A text is a policy string";
     if (options[option] !== undefined) misuse(option, `${option} needs store. ${advice}`);
   }
 }

@@ -70,7 +70,7 @@ export function translateResponse<O extends Given>(
     wrongType("standardHeaders", standardHeaders, 'true, false, "draft-6", "draft-7" or "draft-8"');
   }
   for (const [name, value] of Object.entries({ handler, message, statusCode })) {
-    if (value !== undefined && given.onDenied !== undefined) ignored(warn, name, "onDenied answers. Leave one of them out");
+    if (value !== undefined && given.onDenied !== undefined) ignored(warn, name, "onDenied sends the response. Leave one of them out");
   }
   const common = {
     ...rest,

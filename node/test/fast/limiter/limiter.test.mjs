@@ -557,7 +557,7 @@ each("a full limiter warns once", async ({ Limiter, checkAll, onWarning, shared 
         assert.equal(warnings.length, count);
       }
       assert.equal(warnings[0].code, "store");
-      assert.match(warnings[0].message, /is full, so new keys are denied as saturated; raise max_identities, which is 1$/);
+      assert.match(warnings[0].message, /is full, so new keys are denied as saturated; raise maxIdentities, which is 1$/);
     }
   }
 });

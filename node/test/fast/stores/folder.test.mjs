@@ -71,6 +71,6 @@ test("one name with two limits is reported", () => {
   const options = { path: join(root, "names"), name: "login", deadlineMs };
   const limiters = [new Limiter("5/minute", options), new Limiter("6/minute", options)];
   assert.deepEqual(warnings.map(({ code }) => code), ["store"]);
-  assert.match(warnings[0].message, /they count apart$/);
+  assert.match(warnings[0].message, /they have separate counters$/);
   assert.ok(limiters.every((limiter) => limiter.allow("ada")));
 });

@@ -189,7 +189,8 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
   test(`${name}: what a store cannot do is an error`, async () => {
     const store = memory();
     const make = (limit, more) => () => shared(limit, options(store, more));
-    const counts = 'a store that only counts needs one fixed window, such as "100/minute"';
+    const counts = 'a store that only counts needs one fixed window, such as "100/minute"; ' +
+      "replace the increment function with a built-in store";
     for (const [made, code, message] of [
       [make("sliding 3/minute"), "unsupported", counts],
       [make("3/minute; 9/hour"), "unsupported", counts],
@@ -207,7 +208,7 @@ for (const [name, { Limiter, onWarning, shared }] of builds) {
     const limiter = make("3/minute")();
     await assert.rejects(limiter.check(0.5), { code: "wrong_type", field: "key" });
     await assert.rejects(limiter.check("ada", 0), { message: "cost is 0, must be from 1 to 4294967295" });
-    const single = "this store counts single calls only, so cost must be 1";
+    const single = "this store counts single calls only, so cost must be 1; replace the increment function with a built-in store";
     await assert.rejects(limiter.check("ada", 2), { code: "unsupported", message: single });
     const taken = new Limiter("1/s").check("ada");
     for (const method of ["peek", "remaining", "refund", "reset", "clear"]) {

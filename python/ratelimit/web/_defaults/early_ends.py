@@ -24,8 +24,9 @@ WATCH_S = 3600
 """How long after an early end the default's functions are called ahead of each request on that route."""
 
 NOT_COUNTED = (
-    'not_counted: requests that end before the limit which replaces "{}" are not counted, because {}. Let that default '
-    "find a key on every route, or write overridable=False"
+    'not_counted: a route\'s limit replaces the default limit "{0}", which should still count the requests that are '
+    "rejected earlier, as by authentication. It cannot, because {1}. Make sure that it finds a key on every route, or "
+    'give "{0}" overridable=False'
 )
 
 
@@ -62,7 +63,7 @@ class EarlyEnds:
         if await is_skipped(request):
             return
         if previewed.lacks_key:
-            report_once(NOT_COUNTED.format(default.name, "they have no key"))
+            report_once(NOT_COUNTED.format(default.name, "it finds no key for them"))
         try:
             if previewed.check is not None:
                 await self._charge(previewed.check, request, status)

@@ -29,8 +29,8 @@ def check_chosen(outer: "Rule", chosen: "Rule") -> None:
 def check_lockout(outer: "Rule", of_chosen: int | None) -> None:
     if "lockout_ms" in outer.limiters.options and of_chosen is None:
         report_once(
-            f"ignored_option: lockout_ms is for texts, but {outer.limit} returned a limit that locks nobody out. "
-            "Give lockout_ms to that limit or its limiter"
+            f"ignored_option: lockout_ms applies only to policy strings, but {outer.limit} returned a limit without a "
+            "lockout. Give lockout_ms to that limit or its limiter"
         )
 
 
@@ -39,8 +39,8 @@ def check_failures_of(outer: "Rule", chosen: "AnyLimit") -> None:
     fails_open = chosen._fails_open and not has_swap_store(chosen)
     if fails_open and outer.limiters.options.get("on_store_error", "allow") != "allow":
         report_once(
-            f"ignored_option: on_store_error is for texts, but {outer.limit} returned a limit that allows all "
-            "requests while its store is down. Give on_store_error to that limit, or to shared(...)"
+            f"ignored_option: on_store_error applies only to policy strings, but {outer.limit} returned a limit that "
+            "fails open while its store is down. Give on_store_error to that limit, or to shared(...)"
         )
 
 
@@ -49,6 +49,6 @@ def check_store_of(outer: "Rule", chosen: "AnyLimit | Callback") -> None:
         return
     if "store" in outer.limiters.options and (isinstance(chosen, Callback) or not chosen._is_shared):
         report_once(
-            f"ignored_option: store is for texts, but {outer.limit} returned a limit that counts in this process. "
-            "Give the store to that limit too, or return text"
+            f"ignored_option: store applies only to policy strings, but {outer.limit} returned a limit that counts in "
+            "this process. Give the store to that limit too, or return a policy string"
         )

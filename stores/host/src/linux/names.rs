@@ -32,7 +32,8 @@ pub(crate) fn warn_of_other_policies(folder: &Path, name: &str, identity: &[u8; 
     let is_in_use = |file: File| flock(&file, FlockOperation::NonBlockingLockExclusive).is_err();
     if !expects_several_policies(name) && others.any(|file| File::open(file.path()).is_ok_and(is_in_use)) {
         let folder = folder.display();
-        warner
-            .warn(&format!("other processes use the name {name:?} in {folder} with other policies; they count apart"));
+        warner.warn(&format!(
+            "other processes use the name {name:?} in {folder} with other policies, so they have separate counters"
+        ));
     }
 }

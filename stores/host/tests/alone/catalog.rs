@@ -27,7 +27,7 @@ fn open(directory: &Path, limit: &str) -> (HostLimiter, Receiver<String>) {
 /// Makes two checks, and returns the catalog's warnings.
 fn warnings_of((limiter, warnings): (HostLimiter, Receiver<String>)) -> Vec<String> {
     assert!(limiter.allow("ada") && !limiter.check("ada").degraded);
-    warnings.try_iter().filter(|text| !text.ends_with("they count apart")).collect()
+    warnings.try_iter().filter(|text| !text.ends_with("they have separate counters")).collect()
 }
 
 fn listed(directory: &Path) -> Vec<String> {

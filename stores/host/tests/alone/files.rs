@@ -181,7 +181,7 @@ fn processes_that_count_apart_are_reported() {
     let second = opened(BUCKET, 100);
     assert!(warnings.lock().unwrap().is_empty(), "{warnings:?}");
     let other = opened(LOG, 100);
-    assert!(warnings.lock().unwrap().pop().is_some_and(|text| text.ends_with("they count apart")));
+    assert!(warnings.lock().unwrap().pop().is_some_and(|text| text.ends_with("they have separate counters")));
     assert!(first.allow("ada") && first.allow("bob") && other.allow("ada"));
     drop((first, second, other));
     drop(opened(BUCKET, 1));

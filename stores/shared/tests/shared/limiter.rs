@@ -227,7 +227,9 @@ async fn a_function_is_a_store() {
     assert!(matches!(limiter.peek("ada").await, Err(CallError::Unsupported(_))));
     let sliding = Policy::parse_stack("sliding 2/minute").expect("a policy");
     let error = Shared::new(&sliding, "test", &store).map(|_| ()).expect_err("it is no fixed window");
-    assert_eq!(error.to_string(), "a store that only counts needs one fixed window, such as \"100/minute\"");
+    let expected = "a store that only counts needs one fixed window, such as \"100/minute\"; \
+        replace the increment function with a built-in store";
+    assert_eq!(error.to_string(), expected);
 }
 
 #[tokio::test]

@@ -27,7 +27,8 @@ impl Warnings {
     }
 
     pub(super) fn no_space(&self, cause: &io::Error) {
-        let effect = "so new keys and longer logs are refused as saturated; free room there, or use a larger folder";
+        let effect =
+            "so new keys and longer logs are denied as saturated; free some space, or use a larger file system";
         self.warn(&self.no_space, format_args!("cannot grow ({cause}), {effect}"));
     }
 

@@ -281,7 +281,7 @@ public final class RateLimitFilter implements Filter {
     }
 
     private void warnOfFailedRefund(RuntimeException error) {
-        warn("refund_failed: permits were not given back: " + error
+        warn("refund_failed: the request was not refunded: " + error
                 + "; refundIf must not throw, and the limiter must stay open until the server has stopped");
     }
 
@@ -302,7 +302,7 @@ public final class RateLimitFilter implements Filter {
     /** Warns about a request without a key, unless an option says how to handle it. */
     void warnOfMissingKey(String which) {
         if (options.onMissingKey == OnMissingKey.WARN) {
-            warn("missing_key: a request " + which + " is not limited; call denyMissingKey() to refuse such requests,"
+            warn("missing_key: a request " + which + " is not limited; call denyMissingKey() to deny such requests,"
                     + " or allowMissingKey() if they are meant to pass");
         }
     }

@@ -45,7 +45,7 @@ public abstract class RequestKey {
                 List<byte[]> lines = lines(request, options.forwardingField());
                 ClientOptions.Client client = options.client(bytes(peer == null ? "" : peer), lines);
                 if (client.isUntrustedField()) {
-                    filter.warn("untrusted_forwarding_field: a request has a forwarding field, but its peer is not a"
+                    filter.warn("untrusted_forwarding_field: a request has a forwarding header, but its peer is not a"
                             + " trusted proxy, so the key is the peer's address; if the peer is your proxy, add it to"
                             + " trustedNetworks" + SEE_PROXIES);
                 }
