@@ -69,7 +69,8 @@ export function checkLimitOptions<R, C>(
   }
   // `store: process.env.REDIS_URL` can be undefined, for example in development.
   for (const option of inheritsStore || "store" in options ? [] : OF_A_STORE) {
-    const advice = 'For a limiter or its views give the option to shared(…). For a text add store: "memory://". ' +
+    const advice =
+      'For a limiter or its views give the option to shared(…). For a text add store: "memory://". ' +
       "A text is a policy string";
     if (options[option] !== undefined) misuse(option, `${option} needs store. ${advice}`);
   }
