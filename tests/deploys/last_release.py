@@ -1,8 +1,10 @@
 """A rolling deploy from the last release: all of earlier_release.py, and the formats that only later releases have."""
 
+import signal
+
 import earlier_release
 from earlier_release import API, NEWER, NOW, OLDER, Beside
-from processes import HERE, Processes
+from processes import HERE, Processes, until
 
 SQLITE_STORE = HERE.parents[1] / "examples/own-database/sqlite_store.py"
 
@@ -49,7 +51,72 @@ class InFile(BucketViews, earlier_release.InFile):
 
 
 class InCluster(earlier_release.InCluster):
-    pass
+    # A leader drops the shares of exited members in the first two. The sliding window keeps the fast bucket's key busy.
+    RECYCLED = ("sliding 100/minute", "bucket 50 + 1/second; sliding 100/minute", "bucket 200 + 1/hour", "500/month")
+
+    def member(self, python, *others):
+        """Starts a process that has the limits as `limits`. All members share one clock."""
+        member = self.worker(self.time, python)
+        self.time.set(self.time.now_s + 1)  # The process that starts first leads.
+        addresses = [other("store.address") for other in others]
+        member(f"(store := ratelimit.Cluster.join({addresses!r}, listen='127.0.0.1:0'))")
+        member(f"(limits := [shared(text, name='api', store=store) for text in {self.RECYCLED!r}])[0].ready(60)")
+        until(lambda: member("len(store.status().connected)") >= len(others))
+        return member
+
+    def take(self, member):
+        self.assertEqual(member("[limit.allow('ada') for limit in limits]"), [True] * 4)
+
+    def remaining(self, member):
+        return member("[limit.remaining('ada') for limit in limits]")
+
+    def recycle(self, pythons, *others):
+        for python in pythons:
+            worker = self.member(python, *others)
+            self.assertEqual(worker("[limit.allow('ada', 10) for limit in limits]"), [True] * 4)
+            self.assertTrue(worker("store.leave(timeout=60)"))
+            worker.stop()
+
+    def keep_busy(self, member):
+        """Takes five permits in 150 seconds, so that a sweep finds the earlier ones spent."""
+        for _ in range(5):
+            self.time.set(self.time.now_s + 30)
+            self.take(member)
+
+    def test_recycled_workers_count_once_under_leaders_of_both_releases(self):
+        self.time = self.clock(NOW)
+        leader, total = self.member(NEWER), 0
+        for python in [OLDER, NEWER]:
+            successor = self.member(python, leader)
+            self.recycle([OLDER, NEWER], leader, successor)
+            self.keep_busy(successor)
+            self.recycle([OLDER, NEWER], leader, successor)
+            self.assertTrue(leader("store.leave(timeout=60)"))
+            total += 20 + 5 + 20
+            # The last workers came a second apart, so the fast bucket has refilled one of their permits.
+            self.assertEqual(self.remaining(successor), [100 - 22, 50 - 19, 200 - total, 500 - total])
+            self.assertEqual(leader.warnings, [])
+            leader = successor
+
+    def test_a_paused_older_leader_brings_back_no_permit_twice(self):
+        self.time = self.clock(NOW)
+        older = self.member(OLDER)
+        newer = self.member(NEWER, older)
+        self.recycle([OLDER, NEWER], older, newer)
+        worker = self.member(NEWER, older, newer)
+        self.take(worker)
+        older.process.send_signal(signal.SIGSTOP)
+        until(lambda: newer("store.status().is_leader"))
+        self.take(worker)
+        self.assertTrue(worker("store.leave(timeout=60)"))
+        # While a member may return, spent shares stay ten minutes longer.
+        for _ in range(6):
+            self.keep_busy(newer)
+        older.process.send_signal(signal.SIGCONT)
+        total = 20 + 2 + 30
+        until(lambda: self.remaining(newer)[3] <= 500 - total)
+        sliding, bucket, _, month = self.remaining(newer)
+        self.assertEqual([sliding, bucket, month], [98, 49, 500 - total])
 
 
 class InSwapStore(BucketViews, Reservations, Beside, Processes):
