@@ -34,12 +34,17 @@ impl Row {
             return;
         }
         let shares = self.all();
+        #[cfg(test)]
+        let sum_before = super::sum::sum(rules, &shares);
         // The sum describes the key at its own clock. So the newest share stays, and the cached sum is still right.
         let by_ms = by_ms.min(clock_ms(&shares));
         let counted_from: Vec<u64> =
             rules.iter().enumerate().map(|(policy, rule)| counted_from_ms(*rule, &shares, policy, by_ms)).collect();
         self.shares.retain(|(id, share)| !(share.is_spent(rules, &counted_from, by_ms) && membership.is_gone(*id)));
         self.shares.shrink_to(2 * self.shares.len());
+        // The cached sum would hide a mistake until the next leader adds up the shares.
+        #[cfg(test)]
+        assert_eq!(super::sum::sum(rules, &self.all()), sum_before, "a dropped share still counted");
     }
 }
 

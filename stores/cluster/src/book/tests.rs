@@ -191,3 +191,41 @@ fn shares_that_are_all_ahead_are_clamped_as_core_clamps_their_sum() {
         assert_eq!(clamped.sum(policies), super::sum::read(&policies.rules, &expected), "{text}");
     }
 }
+
+/// Drops spent shares as if the first process had exited, and returns whether its share stays.
+fn outlasts_sweep(processes: &mut Processes, now_ms: u64) -> bool {
+    let table = &mut processes.counted.tables[0];
+    let row = table.rows.at_mut(0);
+    row.drop_spent(&table.policies.rules, now_ms, &Gone(vec![id(0)]));
+    row.find(id(0)).is_some()
+}
+
+#[test]
+fn the_share_of_an_exited_process_stays_to_the_last_millisecond() {
+    for (text, spent_ms) in [
+        ("sliding 9/10s", 12_500),
+        ("sliding 9/10s by second", 13_000),
+        ("9/13s; sliding 9/10s", 13_000),
+        ("bucket 9 + 1/3s; sliding 9/10s", 14_500),
+    ] {
+        for (last_ms, stays) in [(spent_ms - 1, true), (spent_ms, false)] {
+            let mut processes = Processes::new(&Policy::parse_stack(text).unwrap());
+            assert!(processes.decide(0, 2_500, 4).is_allowed());
+            // No sweep may remove the idle key before this call.
+            processes.counted.is_partial = true;
+            assert!(processes.decide(1, last_ms, 1).is_allowed());
+            assert_eq!(outlasts_sweep(&mut processes, last_ms + 5_000), stays, "{text} at {last_ms}");
+        }
+    }
+}
+
+#[test]
+fn the_share_of_an_exited_process_stays_while_it_has_the_only_backup() {
+    let mut processes = Processes::new(&Policy::parse_stack("9/s").unwrap());
+    let key = processes.key.clone();
+    processes.call(0, 1, Operation::new(key.clone(), &[], Action::Block { for_ms: 900_000 }));
+    processes.counted.renew_backup(&processes.limit, &key, &[id(0)]);
+    assert!(outlasts_sweep(&mut processes, 5_000));
+    processes.counted.renew_backup(&processes.limit, &key, &[id(1)]);
+    assert!(!outlasts_sweep(&mut processes, 10_000));
+}

@@ -107,6 +107,25 @@ fn a_bucket_that_is_full_on_one_side_of_a_partition_keeps_its_shares() {
     }
 }
 
+#[test]
+fn a_leader_whose_clock_is_ahead_of_a_member_keeps_the_shares() {
+    for is_ahead in [true, false] {
+        let ([mut group, _], limit) = (groups(), limit("sliding 99/hour"));
+        act(&mut group, 2, &limit, Action::Take { cost: 10 });
+        leave(&mut group, 2);
+        let offset_ms = group.nodes[0].peers.get(id(1)).offset_ms;
+        for _ in 0..3 {
+            group.now.unix_ms += 2_400_000;
+            group.step(1, Input::Tick);
+            if is_ahead {
+                group.nodes[0].peers.get(id(1)).offset_ms = offset_ms;
+            }
+            assert!(take(&mut group, 0, &limit, "ada").is_allowed());
+        }
+        assert_eq!(group.nodes[0].books.owners().contains(&id(2)), is_ahead);
+    }
+}
+
 /// Returns how many shares and books the slices of a handover carry, while a key that all workers have used is busy.
 fn handover_size(workers: usize) -> usize {
     let (limit, mut group) = (limit("9999/month"), Group::new(1, 10_000));
