@@ -18,6 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Bytes of a slice: about 1,500 keys. Smaller books go with their greeting.
 pub(super) const SLICE_BYTES: usize = 64 << 10;
 
+/// About the most shares that a round requests for this process's calls, and again for its followers'.
+const ROUND_SHARES: usize = 64 * MAX_IN_FLIGHT;
+
 /// A book that is still being transferred.
 #[derive(Debug)]
 pub(super) struct Transfer {
@@ -34,6 +37,15 @@ impl Transfer {
     fn new() -> Transfer {
         let (sessions, last_keys, requested) = Default::default();
         Transfer { next: Cursor::START, turn: Turn::Due, sessions, last_keys, requested }
+    }
+
+    /// Returns how many keys one Fetch may request. Each can have a share of every process that the sender lists, and
+    /// a slice with too many would stall both ends. Only the first slice tells how many processes there are.
+    fn max_keys(&self) -> usize {
+        if self.next == Cursor::START {
+            return 1;
+        }
+        (ROUND_SHARES / self.sessions.len().max(1)).clamp(1, MAX_IN_FLIGHT)
     }
 
     /// Returns the request for the next slice, and for those keys of a round that have not come yet.
@@ -105,7 +117,9 @@ impl Node {
     }
 
     fn next_round(&self) -> Round {
-        let (own, early) = (self.backlog.iter().take(MAX_IN_FLIGHT), self.early.len().min(MAX_IN_FLIGHT));
+        let transfers = self.peers.members().filter_map(|(_, peer)| peer.transfer.as_ref());
+        let max_calls = transfers.map(Transfer::max_keys).min().unwrap_or(MAX_IN_FLIGHT);
+        let (own, early) = (self.backlog.iter().take(max_calls), self.early.len().min(max_calls));
         let requests = self.early[..early].iter().filter_map(|(_, message)| match &message.body {
             Body::Ask { call, .. } => Some(call),
             _ => None,

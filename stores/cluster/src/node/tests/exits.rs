@@ -161,3 +161,31 @@ fn a_handover_under_traffic_grows_linearly_with_the_exited_members() {
     let [small, large] = [20, 40].map(handover_size);
     assert!(large <= 2 * small, "{small} for 20 workers, {large} for 40");
 }
+
+#[test]
+fn a_burst_in_a_handover_requests_few_keys_at_once_if_each_may_have_thousands_of_shares() {
+    let (limit, mut group) = (limit("9/month"), Group::new(1, 100));
+    group.nodes[0].slice_bytes = 1;
+    start(&mut group);
+    for number in 0..40 {
+        let _ = take(&mut group, 0, &limit, &number.to_string());
+    }
+    for exited in 2..8_002 {
+        group.nodes[0].peers.get(id(exited)).set_complete(1);
+    }
+    group.inputs.push_back((0, Input::Leave));
+    for number in 0..40 {
+        let operation = Operation::Take { key: key(&number.to_string()), cost: 1 };
+        let call = ClusterCall { limit: limit.clone(), now_ms: None, operation };
+        group.inputs.push_back((1, Input::Call(100 + number, call, u64::MAX)));
+    }
+    let mut most_keys = 0;
+    while let Some((_, input)) = group.inputs.front() {
+        if let Input::Received(_, Message { body: Body::Fetch { keys, .. }, .. }) = input {
+            most_keys = most_keys.max(keys.len());
+        }
+        group.run(1);
+    }
+    assert_eq!((most_keys, group.replies.len()), (4, 40));
+    assert!(group.replies.iter().all(|(_, reply)| matches!(reply, Reply::Decision(made) if made.remaining == 7)));
+}
