@@ -119,7 +119,7 @@ impl KeyFrom {
     /// If an option is invalid. The error names it.
     pub fn ip(options: &ClientOptions) -> Result<KeyFrom, Error> {
         let by_ip = ByIp::new(options)?;
-        let rule = "a valid field name, such as the header x-api-key";
+        let rule = "a valid field name, such as the header x-real-ip";
         let field = by_ip.forwarding_field();
         let field = HeaderName::from_bytes(field.as_bytes())
             .map_err(|_| Error::malformed(ratelimit_core::Field::ForwardingField, field, rule))?;

@@ -75,7 +75,7 @@ impl Error {
         if let Error::SlidingLogTooLong { window_ms, .. } = self
             && let Some(step) = advised_step(*window_ms)
         {
-            fill(f, ". To allow this many permits, add \"by *\" to the policy string", &[step])?;
+            fill(f, ". To allow this many permits, use a policy string with the step \"by *\"", &[step])?;
         }
         Ok(())
     }

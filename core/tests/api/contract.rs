@@ -257,7 +257,7 @@ fn waits_are_available_as_durations() {
 #[test]
 fn a_sliding_window_that_is_too_large_ends_its_error_with_a_remedy_that_works() {
     let message = "sliding 200000/60m".parse::<Policy>().unwrap_err().to_string();
-    let remedy = r#"(at offset 8). To allow this many permits, add "by minute" to the policy string"#;
+    let remedy = r#"(at offset 8). To allow this many permits, use a policy string with the step "by minute""#;
     assert!(message.ends_with(remedy), "{message}");
     assert!("sliding 200000/60m by minute".parse::<Policy>().is_ok());
 }

@@ -38,7 +38,7 @@ export function onWarning(handle: Handler): void {
 }
 
 /** The options and methods that the engine's warnings spell as Python and Rust do. */
-const SNAKE_CASED = /(^|[ .])(max_identities|with_limits|(?:cert|key|ca)_file)\b/g;
+const SNAKE_CASED = /(^|[ .])(max_identities|with_limits)\b/g;
 
 /** Takes the engine's queued warnings, and gives them JavaScript's names. */
 export function storeWarnings(): Warning[] {

@@ -19,8 +19,8 @@ def report_once(warning: str, error: Exception | None = None, known: set[str] = 
 
 TRACKED_LIMITERS = 50
 LIMITER_PER_REQUEST = (
-    "limiter_per_request: a limiter seems to be created for each request, so it never denies one. Create it once, at "
-    "the top of a module"
+    "limiter_per_request: a limiter seems to be created for each request. If so, it never denies one. Create it once, "
+    "at the top of a module"
 )
 made: "deque[weakref.ref[object]]" = deque(maxlen=TRACKED_LIMITERS)
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import flask
 import pytest
 from django.http import HttpResponse
-from django.test import RequestFactory
+from django.test import RequestFactory, override_settings
 from django.urls import path
 from interfaces import Broken, Request, ask_wsgi, call, django_site, environ_of
 from rest_framework.decorators import api_view, throttle_classes
@@ -123,3 +123,12 @@ def test_an_application_that_a_throttled_view_calls_cannot_refund_that_view(back
 
     with django_site("wsgi", [path("", view)], MIDDLEWARE=[]) as app:
         assert [call(app).status for _ in range(3)] == [401, 401, 429]
+
+
+def test_a_view_that_returns_no_response_is_not_refunded():
+    limit = RateLimit("sliding 1/hour", refund_if=range(200, 400))
+    with override_settings(RATELIMIT=limit):
+        middleware = RateLimitMiddleware(lambda _: {"forgot": "JsonResponse"})
+    with pytest.raises(AttributeError, match="status_code"):
+        middleware(RequestFactory().get("/"))
+    assert middleware(RequestFactory().get("/")).status_code == 429

@@ -52,7 +52,7 @@ def test_a_store_of_your_own_counts(interface: str) -> None:
 def test_a_store_that_only_counts_has_no_costs_and_refunds(options: dict[str, Any]) -> None:
     limiter = ratelimit.shared("2/day", name="own", store=lambda *hit: 1)
     with pytest.raises(
-        ValueError, match="cannot be given, because the store of this limiter only counts.*increment function"
+        ValueError, match=r"cannot be given, because the store of this limiter only counts.*increment function"
     ):
         RateLimit(limiter, **options)
 

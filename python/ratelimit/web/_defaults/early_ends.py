@@ -24,9 +24,9 @@ WATCH_S = 3600
 """How long after an early end the default's functions are called ahead of each request on that route."""
 
 NOT_COUNTED = (
-    'not_counted: a route\'s limit replaces the default limit "{0}", which should still count the requests that are '
-    "rejected earlier, as by authentication. It cannot, because {1}. Make sure that it finds a key on every route, or "
-    'give "{0}" overridable=False'
+    "not_counted: requests that are rejected, as by authentication, before they reach a route's own limit should "
+    'count under the default limit "{0}". They do not, because {1}. Make the functions of "{0}" work on every route, '
+    "or give it overridable=False"
 )
 
 
@@ -63,12 +63,12 @@ class EarlyEnds:
         if await is_skipped(request):
             return
         if previewed.lacks_key:
-            report_once(NOT_COUNTED.format(default.name, "it finds no key for them"))
+            report_once(NOT_COUNTED.format(default.name, "that limit finds no key"))
         try:
             if previewed.check is not None:
                 await self._charge(previewed.check, request, status)
         except Exception as error:
-            report_once(NOT_COUNTED.format(default.name, f"its limiter raised {type(error).__name__}"), error)
+            report_once(NOT_COUNTED.format(default.name, f"that limit's limiter raised {type(error).__name__}"), error)
 
     async def _charge(self, check: Check, request: Request, status: int) -> None:
         if check.rule.refund_if and await should_refund(check.rule.refund_if, status, request.can_wait):
@@ -114,7 +114,9 @@ async def preview(default: Rule, request: Request, is_ahead: bool) -> Preview:
         # The default does not apply to this route, so it must not fail the request.
         check = None
         if is_ahead:
-            report_once(NOT_COUNTED.format(default.name, f"one of its functions raised {type(error).__name__}"), error)
+            report_once(
+                NOT_COUNTED.format(default.name, f"a function of that limit raised {type(error).__name__}"), error
+            )
     return Preview(check, lacks_key=exchange.denial is not None)
 
 

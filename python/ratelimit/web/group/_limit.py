@@ -11,7 +11,7 @@ configured, and that object must share the counters of later requests. So it get
 which `_rule.limit` then holds too:
 
 1. While it is pending, each new rule takes it over from the previous one.
-2. Its first use, by a request or by the application, turns it into a twin of that moment's `_configured`.
+2. At its first use while the group is enabled, it takes over the state and class of that moment's `_configured`.
 3. The next configuration does not take it over. The group warns if the application still has it and it is outdated.
 
 A plan function has no single limiter, and a limiter that the application passed is used as it is.
@@ -52,6 +52,7 @@ class GroupLimit(RateLimit):
         """What the attached frameworks demand of each rule, such as sync functions, with the framework's name."""
         self.enabled = options.get("enabled", True)
         self._early_ends = EarlyEnds()
+        # `_use` reads the previous rule, so there must be one.
         self._rule = self._rule_in(group._configuration)
         self._use(self._rule)
 

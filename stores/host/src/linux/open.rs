@@ -62,7 +62,7 @@ pub(crate) fn open(request: &OpenRequest<'_>) -> Result<Map, OpenError> {
             let (path, place) = (path.display(), own.display());
             request
                 .warner
-                .warn(&format!("{path} is in use by another container, so this one counts apart, in {place}"));
+                .warn(&format!("{path} is in use by another container, so this one has separate counters, in {place}"));
             open_file(&own, this, request)
         }
         result => result,

@@ -139,7 +139,7 @@ impl<L: Deref<Target = Limiter>> All<L> {
             }
             if parts.last().is_some_and(|part| part.member.only_counts()) || (member.only_counts() && cost != 1) {
                 return Err(CallError::Unsupported(
-                    "a store that only counts calls must be the last part, with cost 1; put the increment function last",
+                    "a store that only counts calls must be the last part, with cost 1; that store is an increment function",
                 ));
             }
             if refusal.is_none() && member.exceeds_limit(cost) {
