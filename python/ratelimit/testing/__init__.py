@@ -149,8 +149,8 @@ def clear_limits(*, everything: bool = False) -> None:
         _free_places(with_own_clock=True)
     if in_use.has_overflowed:
         report_once(
-            "not_cleared: a plan function has returned too many limiters that were then garbage collected, so "
-            "clear_limits cannot clear them all. Keep references to them, for example in a dictionary"
+            "not_cleared: a plan function has returned too many limits that were then garbage collected, so "
+            "clear_limits cannot clear them all. Keep references to their limiters, for example in a dictionary"
         )
     for limiter in in_use.to_clear():
         if only_counts(limiter):
