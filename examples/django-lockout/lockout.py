@@ -6,6 +6,10 @@ set REDIS_URL, and add these settings:
     AUTHENTICATION_BACKENDS = ["lockout.LockoutBackend", "django.contrib.auth.backends.ModelBackend"]
     MIDDLEWARE += ["ratelimit.web.django.RateLimitMiddleware"]  # Turns a denial into a 429.
 
+The middleware sees only a view's denial. A middleware that calls `authenticate` must catch `RateLimited` itself.
+
+One account at one address gets one password check at a time, so give busy API clients tokens, not Basic authentication.
+
 With two backends, `login` after a sign-up needs `backend="django.contrib.auth.backends.ModelBackend"`. In tests, use
 `client.force_login`, because `client.login` passes no request.
 """

@@ -311,7 +311,7 @@ def shared(
         >>> def increment(key: str, window: int, expires_at_ms: int) -> int:
         ...     counts[key, window] = counts.get((key, window), 0) + 1
         ...     return counts[key, window]
-        >>> limiter = shared("1/day", name="login", store=increment)
+        >>> limiter = shared("1/day", name="reports", store=increment)
         >>> limiter.allow("ada"), limiter.allow("ada")
         (True, False)
     """

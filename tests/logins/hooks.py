@@ -120,4 +120,5 @@ REFUNDING = {
     "fastapi-success-hook": Hook(programs.asgi, "/middleware/auth/redirect"),
     "express-api": Hook(programs.express, "/refund0/auth/api"),
     "express-form": Hook(programs.express, "/refund1/auth/form"),
+    "express-success-hook": Hook(programs.express, "/middleware/auth/redirect"),
 }

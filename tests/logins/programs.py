@@ -78,11 +78,11 @@ def asgi(directory: Path) -> Command:
 
 
 def wsgi(directory: Path) -> Command:
-    [old], [new] = inline("Flask", "raise "), inline("Flask", "abort")
+    [old], [new] = inline("Flask", "raise "), inline("Flask", "flask.abort")
     [pattern] = inline("Limit a login that you cannot edit", "path(")
     imports = "from django.contrib.auth.views import LoginView\nfrom django.urls import path\n"
     modules = {
-        "flask_guide": "from flask import abort\n" + changed(python_guide("Flask"), {old: new}),
+        "flask_guide": changed(python_guide("Flask"), {old: new}),
         "flask_example": python_comparing(example("flask/app.py")),
         "no_framework": python_comparing(example("python-login/login.py")),
         "middleware": imports + python_guide("Limit a login that you cannot edit") + f"pattern = {pattern}",
@@ -117,14 +117,15 @@ def node_server(directory: Path, modules: dict[str, str]) -> Command:
 
 def express(directory: Path) -> Command:
     [lockout] = inline("Lock out", "lockoutMs:")
-    [error] = inline("GraphQL and tRPC", "new TRPCError")
-    to_trpc = f'import {{ TRPCError }} from "@trpc/server";\nexport const trpcDenial = () => {error};'
+    denial, invalid = inline("GraphQL and tRPC", "new TRPCError")
+    to_trpc = 'import { TRPCError } from "@trpc/server";\n'
+    to_trpc += f"export const trpcDenial = () => {denial}, trpcInvalid = () => {invalid};"
     modules = {
         "plain": js_guide("Passport", "GraphQL and tRPC", exports="app, login") + to_trpc,
         "express4": changed(js_guide(), {'from "express"': 'from "express4"'}),
         "lockout": changed(js_guide(), {'name: "login-account"': f'name: "login-account", {lockout}'}),
         "authjs": changed(js_guide("Auth.js", exports="authorize"), {"byIp()": "byIp({ trustedProxies: 1 })"}),
-        "middleware": js_guide("Limit a login that you cannot edit", exports="app, authRoutes"),
+        "middleware": js_guide("Limit a login that you cannot edit", exports="app, attempts, authRoutes"),
     }
     for index, rule in enumerate(inline("Refund only successful logins", "refundIf:")):
         modules[f"refund{index}"] = changed(modules["middleware"], {'name: "login"': f'name: "login", {rule}'})

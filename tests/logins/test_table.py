@@ -2,14 +2,18 @@
 
 from dataclasses import replace
 
+import pytest
 from hooks import TWO_CALLS
+from manual import block
 from passwords import RIGHT, WRONG
+from programs import JAVA, example
 from users import DENIED, REJECTED, WELCOME, each_of
 
 every_hook = each_of(TWO_CALLS)
 # The other hooks get their limiters and keys from one of these.
 COPIES = "fastapi flask-example no-framework django-admin express fastify hono go java axum"
 every_copy = each_of({name: TWO_CALLS[name] for name in COPIES.split()})
+WITHOUT_NFKC = ("go", "axum")
 # NFKC sorts such marks in quadratic time.
 HUGE_NAME = "a" + "\u0301" * 10_000 + "\u0316" * 10_000
 
@@ -47,6 +51,28 @@ def test_another_account_with_the_same_key_neither_erases_guesses_nor_adds_any(u
     assert user.repeat(4, WRONG) == [REJECTED] * 4
     assert user.log_in(RIGHT, "ADA") == WELCOME
     assert [user.log_in(WRONG, name) for name in ("ada", "ada", "Ada ")] == [REJECTED, DENIED, DENIED]
+
+
+@each_of({name: TWO_CALLS[name] for name in COPIES.split() if name not in WITHOUT_NFKC})
+def test_a_name_in_full_width_letters_has_no_guesses_of_its_own(user):
+    assert user.repeat(5, WRONG) == [REJECTED] * 5
+    assert user.log_in(WRONG, "\uff41da") == DENIED
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        block("login.md", "Limit failed logins", "python"),
+        block("login.md", "Limit failed logins", "js"),
+        block(JAVA, "Protect a login", "java"),
+        *map(example, ["django-lockout/lockout.py", "flask/app.py", "python-login/login.py"]),
+        *map(example, ["fastify/server.js", "hono/server.js"]),
+    ],
+    ids="python js java django flask no-framework fastify hono".split(),
+)
+def test_a_name_is_bounded_before_it_is_normalized(source):
+    """Only the time would show it in a response."""
+    assert source.index("> 256") < source.index("NFKC")
 
 
 @every_copy

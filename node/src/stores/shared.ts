@@ -238,7 +238,7 @@ export interface SharedLimiter {
  * ```js
  * const counts = new Map(); // in your service: a database
  * const limiter = shared("2/day", {
- *   name: "login",
+ *   name: "reports",
  *   store: async (key, window, expiresAtMs) => {
  *     const id = `${key} ${window}`;
  *     counts.set(id, (counts.get(id) ?? 0) + 1);

@@ -10,7 +10,7 @@ import passport from "passport";
 import { RateLimited } from "ratelimit-rs";
 import { authorize } from "./authjs.mjs";
 import { compare } from "./compare.mjs";
-import { login, trpcDenial } from "./plain.mjs";
+import { login, trpcDenial, trpcInvalid } from "./plain.mjs";
 
 const app = express();
 
@@ -23,6 +23,11 @@ for (const name of ["plain", "express4", "lockout", "middleware", "refund0", "re
   page.authRoutes?.post("/form", express.json(), async ({ body }, response) => {
     if (await compare(body.password)) response.redirect("/welcome");
     else response.send("the form");
+  });
+  page.authRoutes?.post("/redirect", express.json(), async (request, response) => {
+    if (!(await compare(request.body.password))) return response.redirect("/form");
+    await page.attempts.refund(request);
+    response.redirect("/welcome");
   });
   // As a function, so that the page's own Express handles its errors.
   app.use(`/${name}`, (request, response) => page.app(request, response));
@@ -42,7 +47,7 @@ schema.getMutationType().getFields().login.resolve = login;
 schema.getType("User").getFields().name.resolve = ({ name }) => `welcome ${name}`;
 app.post("/graphql", express.json(), async (request, response) => {
   const { query: source, variables: variableValues } = request.body;
-  response.json(await graphql({ schema, source, variableValues, contextValue: { request } }));
+  response.json(await graphql({ schema, source, variableValues, contextValue: { req: request } }));
 });
 
 const trpc = initTRPC.create();
@@ -53,11 +58,11 @@ const procedure = trpc.procedure
       return (await login(undefined, input, ctx)) ? "welcome" : "wrong";
     } catch (error) {
       if (error instanceof RateLimited) throw trpcDenial();
-      if (error.status === 400) return "invalid";
+      if (error.status === 400) throw trpcInvalid();
       throw error;
     }
   });
 const router = trpc.router({ login: procedure });
-app.use("/trpc", createExpressMiddleware({ router, createContext: ({ req }) => ({ request: req }) }));
+app.use("/trpc", createExpressMiddleware({ router, createContext: ({ req }) => ({ req }) }));
 
 app.listen(Number(process.env.PORT), "127.0.0.1").on("listening", () => console.log("listening on", process.env.PORT));
