@@ -7,6 +7,7 @@ mod trace;
 
 use super::event::Event;
 use super::through_bytes;
+use crate::book::Cursor;
 use crate::call::{Limit, Operation, Reply};
 use crate::node::quotas::remove_quotas;
 use crate::node::{Body, CallId, Input, Message, Mode, Node, NodeId, Now, Output};
@@ -42,6 +43,8 @@ pub(super) struct Network {
     pub(super) received: HashMap<(usize, u8), u32>,
     /// Every reply, with its time.
     pub(super) replies: Vec<(u64, Reply)>,
+    /// When each slice was sent, and what was left after it.
+    pub(super) slices: Vec<(u64, Option<Cursor>)>,
     /// Calls without an answer since the last `quiet_from_ms`.
     pub(super) unanswered: u32,
     pub(super) quiet_from_ms: u64,
@@ -98,6 +101,7 @@ impl Network {
             limits,
             received: HashMap::new(),
             replies: Vec::new(),
+            slices: Vec::new(),
             unanswered: 0,
             quiet_from_ms: u64::MAX,
             partitions: 0,
@@ -379,6 +383,9 @@ impl Network {
             && self.places.contains_key(&ask)
         {
             self.open_grants.push((to, ask));
+        }
+        if let Body::Slice { next, .. } = message.body {
+            self.slices.push((self.now_ms, next));
         }
         let Some(&link) = self.processes[from].links.get(&to) else { return };
         assert!(self.are_new(from, to) || !is_new(&message.body), "an unknown message ends the connection");

@@ -230,6 +230,11 @@ fn run(seed: u64, is_control: bool) -> Scenario {
 
 fn simulate(seed: u64) {
     let (mut scenario, control) = (run(seed, false), run(seed, true));
+    // A key with only spent shares costs the control one more slice. From then on the timing of the runs differs.
+    let mut slices = scenario.network.slices.iter().zip(&control.network.slices);
+    if let Some(((at_ms, _), _)) = slices.find(|(slice, other)| slice.0 == other.0 && slice.1 != other.1) {
+        scenario.comparable_until_ms = scenario.comparable_until_ms.min(*at_ms);
+    }
     for (reply, expected) in scenario.network.replies.iter().zip(&control.network.replies) {
         if reply.0 < scenario.comparable_until_ms {
             assert_eq!(reply, expected, "the time and the reply, with and without dropping");
