@@ -68,7 +68,7 @@ def test_a_name_in_full_width_letters_has_no_guesses_of_its_own(user):
         *map(example, ["django-lockout/lockout.py", "flask/app.py", "python-login/login.py"]),
         *map(example, ["fastify/server.js", "hono/server.js"]),
     ],
-    ids="python js java django flask no-framework fastify hono".split(),
+    ids=["python", "js", "java", "django", "flask", "no-framework", "fastify", "hono"],
 )
 def test_a_name_is_bounded_before_it_is_normalized(source):
     """Only the time would show it in a response."""
