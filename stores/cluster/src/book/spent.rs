@@ -8,15 +8,17 @@
 //!
 //! Dropping changes no sum: not the present one, nor one after later calls. A former leader may bring back its copy of
 //! a dropped share, which is spent too and adds nothing. That is why shares are dropped and never merged into another
-//! member's: the returning copy would count twice.
+//! member's: the returning copy would count twice. `docs/internals/cluster-protocol.md` has the exception, a former
+//! leader that nobody expects any more.
 //!
 //! `node/tests/recycling.rs` compares each reply with that of a cluster that drops nothing.
 
 use super::row::Row;
 use super::rule::Rule;
 use super::share::Share;
-use super::sum::clock_ms;
+use super::sum::{clock_ms, last_full};
 use crate::node::NodeId;
+use ratelimit_core::records::MAX_AHEAD_MS;
 
 /// What a sweep needs to know about the processes.
 pub(crate) trait Membership {
@@ -27,9 +29,17 @@ pub(crate) trait Membership {
     fn margin_ms(&self) -> u64;
 }
 
+/// The times of a sweep.
+#[derive(Clone, Copy)]
+pub(super) struct SweepTimes {
+    pub(super) began_ms: u64,
+    /// Shares go that were spent by then. It is earlier by the [margin](Membership::margin_ms).
+    pub(super) spent_by_ms: u64,
+}
+
 impl Row {
-    /// Drops the shares of gone processes that were spent at `by_ms`.
-    pub(super) fn drop_spent(&mut self, rules: &[Rule], by_ms: u64, membership: &impl Membership) {
+    /// Drops the shares of gone processes that are spent.
+    pub(super) fn drop_spent(&mut self, rules: &[Rule], times: SweepTimes, membership: &impl Membership) {
         if !self.shares.iter().any(|(id, _)| membership.is_gone(*id)) {
             return;
         }
@@ -37,9 +47,18 @@ impl Row {
         #[cfg(test)]
         let sum_before = super::sum::sum(rules, &shares);
         // The sum describes the key at its own clock. So the newest share stays, and the cached sum is still right.
-        let by_ms = by_ms.min(clock_ms(&shares));
-        let counted_from: Vec<u64> =
-            rules.iter().enumerate().map(|(policy, rule)| counted_from_ms(*rule, &shares, policy, by_ms)).collect();
+        let by_ms = times.spent_by_ms.min(clock_ms(&shares));
+        // For each policy, the earliest time whose permits it still counts at `by_ms`.
+        let mut counted_from = Vec::new();
+        for (policy, rule) in rules.iter().enumerate() {
+            counted_from.push(match *rule {
+                Rule::Window(window) => window.bounds_ms(by_ms).start,
+                Rule::Log(window) => (by_ms + 1).saturating_sub(window.span_ms()),
+                // A clamp may still move those permits back, and then the bucket has not been full.
+                Rule::Bucket { .. } if last_full(&shares, policy) > times.began_ms + MAX_AHEAD_MS => 0,
+                Rule::Bucket { refill, .. } => refilled_at_ms(&shares, policy, refill, by_ms),
+            });
+        }
         self.shares.retain(|(id, share)| !(share.is_spent(rules, &counted_from, by_ms) && membership.is_gone(*id)));
         self.shares.shrink_to(2 * self.shares.len());
         // The cached sum would hide a mistake until the next leader adds up the shares.
@@ -49,7 +68,6 @@ impl Row {
 }
 
 impl Share {
-    /// `counted_from` has the result of [`counted_from_ms`] for each policy.
     fn is_spent(&self, rules: &[Rule], counted_from: &[u64], by_ms: u64) -> bool {
         // A backup may be the only copy of a block. It leaves this share once the members have it.
         if self.backup().is_some() || self.clock_ms >= by_ms {
@@ -60,15 +78,6 @@ impl Share {
             Rule::Window(_) | Rule::Log(_) => rule.grant_time_ms(self.clock_ms) < *from_ms,
             Rule::Bucket { .. } => self.taken(policy).iter().all(|(full_at_ms, _)| full_at_ms < from_ms),
         })
-    }
-}
-
-/// Returns the earliest time whose permits a policy still counts at `at_ms`.
-fn counted_from_ms(rule: Rule, shares: &[&Share], policy: usize, at_ms: u64) -> u64 {
-    match rule {
-        Rule::Window(window) => window.bounds_ms(at_ms).start,
-        Rule::Log(window) => (at_ms + 1).saturating_sub(window.span_ms()),
-        Rule::Bucket { refill, .. } => refilled_at_ms(shares, policy, refill, at_ms),
     }
 }
 

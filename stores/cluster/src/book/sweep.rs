@@ -1,6 +1,7 @@
 //! Removes idle keys and [spent shares](super::spent), a slice at a time. A long step would look like a pause of the
 //! leader, which ends its session.
 
+use super::spent::SweepTimes;
 use super::table::Table;
 use super::{Books, Membership};
 use crate::call::{Limit, StoredKey};
@@ -96,7 +97,8 @@ impl Table {
         if !self.is_sweeping() {
             return 0;
         }
-        let spent_by_ms = self.sweeps.began_ms.saturating_sub(membership.margin_ms());
+        let began_ms = self.sweeps.began_ms;
+        let times = SweepTimes { began_ms, spent_by_ms: began_ms.saturating_sub(membership.margin_ms()) };
         self.sweeps.rows_left = self.sweeps.rows_left.min(self.rows.len());
         let mut visited = 0;
         while self.sweeps.rows_left > 0 && visited < most {
@@ -110,7 +112,7 @@ impl Table {
                 // The next caller may confirm the time, so that the row can be evicted.
                 let room_ms = if !self.has_own_time && evicts(self.sweeps.began_ms) { 0 } else { ends_at_ms };
                 self.sweeps.full_until_ms = self.sweeps.full_until_ms.min(room_ms);
-                row.drop_spent(&self.policies.rules, spent_by_ms, membership);
+                row.drop_spent(&self.policies.rules, times, membership);
                 self.owners.extend(row.shares.iter().map(|(id, _)| *id));
             } else if let Some((key, row)) = self.rows.remove_at(index) {
                 row.shares.iter().for_each(|(id, _)| self.sweeps.removed.entry(*id).or_default().push(key.clone()));

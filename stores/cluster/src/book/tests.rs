@@ -1,5 +1,6 @@
 //! The sum of the shares decides as one limiter does, also after the deciding process changes.
 
+use super::spent::SweepTimes;
 use super::{Books, Done, Membership, SizeBudget};
 use crate::call::{Action, ClusterCall, Limit, Operation, StoredKey};
 use crate::node::{NodeId, Outcome, WireDecision};
@@ -196,7 +197,7 @@ fn shares_that_are_all_ahead_are_clamped_as_core_clamps_their_sum() {
 fn outlasts_sweep(processes: &mut Processes, now_ms: u64) -> bool {
     let table = &mut processes.counted.tables[0];
     let row = table.rows.at_mut(0);
-    row.drop_spent(&table.policies.rules, now_ms, &Gone(vec![id(0)]));
+    row.drop_spent(&table.policies.rules, SweepTimes { began_ms: now_ms, spent_by_ms: now_ms }, &Gone(vec![id(0)]));
     row.find(id(0)).is_some()
 }
 

@@ -10,7 +10,7 @@ use super::through_bytes;
 use crate::book::Cursor;
 use crate::call::{Limit, Operation, Reply};
 use crate::node::quotas::remove_quotas;
-use crate::node::{Body, CallId, Input, Message, Mode, Node, NodeId, Now, Output};
+use crate::node::{Body, CallId, Input, Message, Node, NodeId, Now, Output};
 use crate::random::Random;
 pub(super) use calls::stored;
 use std::cmp::Reverse;
@@ -245,12 +245,6 @@ impl Network {
 
     pub(super) fn leave(&mut self, process: usize) {
         self.input(process, Input::Leave);
-    }
-
-    /// Returns whether nobody else may have the book of a process: it decides, or it leaves and nobody decides.
-    pub(super) fn is_needed(&self, process: usize) -> bool {
-        let decides = |process: usize| self.runs(process) && self.processes[process].node.mode == Mode::Leading;
-        decides(process) || (self.processes[process].node.is_leaving && !self.alive().into_iter().any(decides))
     }
 
     /// Runs until this time.

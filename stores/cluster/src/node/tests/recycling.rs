@@ -256,3 +256,9 @@ fn simulate(seed: u64) {
 fn simulation_of_recycled_workers_forgets_them_and_changes_no_reply() {
     search(24, simulate);
 }
+
+/// A leaving member sends its share with a wrong time again, after the leader has clamped the others.
+#[test]
+fn a_bucket_keeps_its_shares_while_a_clamp_may_move_other_permits_before_them() {
+    simulate(1720);
+}

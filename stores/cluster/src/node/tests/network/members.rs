@@ -1,7 +1,7 @@
 //! The membership of the simulated cluster as a whole.
 
 use super::Network;
-use crate::node::Input;
+use crate::node::{Input, Mode};
 
 impl Network {
     /// Returns the processes that run and are not leaving.
@@ -9,6 +9,12 @@ impl Network {
         let mut members = self.alive();
         members.retain(|at| self.runs(*at) && !self.processes[*at].node.is_leaving);
         members
+    }
+
+    /// Returns whether nobody else may have the book of a process: it decides, or it leaves and nobody decides.
+    pub(crate) fn is_needed(&self, process: usize) -> bool {
+        let decides = |process: usize| self.runs(process) && self.processes[process].node.mode == Mode::Leading;
+        decides(process) || (self.processes[process].node.is_leaving && !self.alive().into_iter().any(decides))
     }
 
     /// Runs until all running processes have joined one leader, which has all their books.
