@@ -54,4 +54,6 @@ threads = [
 for thread in threads:
     thread.start()
 for thread in threads:
-    thread.join()
+    # If another thread receives the signal, Python runs its handler only when this one wakes.
+    while thread.is_alive():
+        thread.join(0.1)
