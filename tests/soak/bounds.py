@@ -15,6 +15,10 @@ RECOVERY_S = 3
 SLACK_S = 1
 # How much a process may grow from the second quarter of a run to the last.
 GROWTH = {"memory in KiB": 1024, "threads": 1, "descriptors": 2}
+# How much a store may grow from the middle third of a recycling run to the last. Steady growth would give 1.5.
+STORE_FACTOR = 1.2
+# What the workers of one moment may add to that.
+STORE_SLACK = {"keys": 200, "KiB": 100, "connections": 2}
 
 
 class Call(NamedTuple):
@@ -94,3 +98,32 @@ def growth(samples: dict[str, list[int]]) -> Iterator[str]:
         early, late = levels(samples[name])
         if late > early + most:
             yield f"{name} grew from {early:.0f} to {late:.0f}"
+
+
+class Level(NamedTuple):
+    """A quantity in the middle third of a recycling run and in the last, and the most that the last may be."""
+
+    name: str
+    early: float
+    late: float
+    most: float
+
+
+def thirds(samples: list[int]) -> tuple[list[int], list[int]]:
+    """Omits the first third, because PostgreSQL keeps a row for up to two minutes after it has expired."""
+    third = len(samples) // 3
+    return samples[third : 2 * third], samples[-third:]
+
+
+def process_level(name: str, resource: str, samples: list[int]) -> Level:
+    early, late = (median(third) for third in thirds(samples))
+    return Level(name, early, late, early + GROWTH[resource])
+
+
+def store_level(name: str, quantity: str, samples: list[int]) -> Level:
+    if quantity == "connections":
+        early, late = (median(third) for third in thirds(samples))
+        return Level(name, early, late, early + STORE_SLACK[quantity])
+    # A store deletes in waves, so its peaks are compared.
+    early, late = map(max, thirds(samples))
+    return Level(name, early, late, early * STORE_FACTOR + STORE_SLACK.get(quantity, 0))

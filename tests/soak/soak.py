@@ -1,6 +1,7 @@
 """Runs processes with default options on each store, while they and their servers are paused, killed and restarted.
 
 It compares the permits with the bounds of the manual, and checks that memory, threads and descriptors stay level.
+Then it recycles a thousand workers through each shared store, which takes six minutes, and checks the store's size too.
 It needs Linux, redis-server, PostgreSQL and the Python package.
 """
 
@@ -9,7 +10,6 @@ import asyncio
 import random
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -18,9 +18,11 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import bounds
+from programs import Program
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
 import postgres
+import recycling
 import redis_server
 
 STORES = ("memory", "folder", "redis", "postgres", "cluster")
@@ -34,60 +36,6 @@ MAY_FAIL = {
     "cluster": ("pause worker", "kill worker"),
 }
 MAY_ADD = {"memory": (), "folder": (), "redis": (), "postgres": (), "cluster": ("pause worker", "kill worker")}
-
-
-class Program:
-    """A process that can be started again."""
-
-    def __init__(self, role: str, folder: Path, command: list[str]) -> None:
-        self.role, self.folder, self.command = role, folder, command
-
-    async def start(self) -> None:
-        """Returns when it works."""
-        path = self.folder / f"{self.role}.log"
-        with path.open("a") as output, (self.folder / "warnings.log").open("a") as warnings, path.open() as written:
-            written.seek(output.tell())
-            self.process = subprocess.Popen(self.command, cwd=self.folder, stdout=output, stderr=warnings)
-            while f"{self.process.pid} check" not in written.read():
-                self.expect(None)
-                await asyncio.sleep(0.1)
-
-    def expect(self, status: int | None) -> None:
-        if self.process.poll() != status:
-            raise RuntimeError(f"a {self.role} has ended with {self.process.returncode}; see {self.folder}")
-
-    def send_signal(self, number: int) -> None:
-        self.process.send_signal(number)
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-
-    async def end(self) -> None:
-        """A worker with a call that hangs does not end, which is an error."""
-        self.process.terminate()
-        await asyncio.to_thread(self.process.wait, 20)
-        self.expect(0)
-
-    async def suffer(self, action: str, seconds: float) -> None:
-        self.expect(None)
-        if action == "pause":
-            self.send_signal(signal.SIGSTOP)
-            await asyncio.sleep(seconds)
-            self.send_signal(signal.SIGCONT)
-            return
-        if action == "kill":
-            self.kill()
-        else:
-            await self.end()
-        await asyncio.sleep(seconds)
-        await self.start()
-
-    def resources(self) -> tuple[int, int, int]:
-        self.expect(None)
-        folder = Path(f"/proc/{self.process.pid}")
-        status = dict(line.split(":", 1) for line in (folder / "status").read_text().splitlines())
-        return int(status["RssAnon"].split()[0]), int(status["Threads"]), len(list((folder / "fd").iterdir()))
 
 
 class Redis(Program):
@@ -197,16 +145,31 @@ async def soak(store: str, folder: Path, seed: int, seconds: int) -> bool:
 
 async def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=int, default=120, help="how long it runs (default: 120)")
+    parser.add_argument("--seconds", type=int, default=120, help="how long the faults go on (default: 120)")
     parser.add_argument("--seed", type=int, default=1, help="chooses the faults (default: 1)")
     parser.add_argument("--store", choices=STORES, action="append", help="only this store (default: all)")
+    parser.add_argument("--workers", type=int, default=1000, help="how many are recycled (default: 1000)")
+    parser.add_argument("--only", choices=("faults", "recycling"), help="only this part (default: both)")
     arguments = parser.parse_args()
     if arguments.seconds < 60:
         parser.error(f"--seconds is {arguments.seconds}, must be at least 60")
+    if arguments.workers < 1000:
+        parser.error(f"--workers is {arguments.workers}, must be at least 1000")
+    if arguments.only == "recycling" and arguments.store == ["memory"]:
+        parser.error("workers do not share memory, so choose another --store")
     folder = Path(tempfile.mkdtemp(prefix="ratelimit-soak-"))
-    print(f"{arguments.seconds} s with seed {arguments.seed}. After a failure the logs stay in {folder}", flush=True)
-    runs = [soak(store, folder / store, arguments.seed, arguments.seconds) for store in arguments.store or STORES]
-    if not all(await asyncio.gather(*runs)):
+    print(f"After a failure the logs stay in {folder}")
+    stores, results = arguments.store or STORES, []
+    if arguments.only != "recycling":
+        print(f"Faults for {arguments.seconds} s with seed {arguments.seed}", flush=True)
+        runs = [soak(store, folder / store, arguments.seed, arguments.seconds) for store in stores]
+        results += await asyncio.gather(*runs)
+    if arguments.only != "faults":
+        print(f"Recycling {arguments.workers} workers", flush=True)
+        shared = [store for store in stores if store in recycling.STORES]
+        runs = [recycling.recycle(store, folder / f"{store}-recycling", arguments.workers) for store in shared]
+        results += await asyncio.gather(*runs)
+    if not all(results):
         return 1
     shutil.rmtree(folder)
     return 0
