@@ -3,13 +3,15 @@
 //! A key that was written under a wrong clock has a time far in the future, and would be denied until then. A *clamp*
 //! moves it back without forgiving what it has used. [`WrongClock`] decides when to clamp, and `Records::limit_times`
 //! clamps a record. That is not enough here: a row's record is only a cache of the sum of its shares, so the next sum
-//! or the next leader would bring the future time back. The shares have to move.
+//! or the next leader would bring the future time back. The [shares](super::share) have to move, with their
+//! [backups](super::backup).
 //!
 //! # Invariant
 //!
 //! Before a clamp, the clock of the sum is [`Clamp::from_ms`]. After it:
 //!
-//! - The clock of the sum is [`Clamp::to_ms`], and no share or backup has a later time.
+//! - The clock of the sum is [`Clamp::to_ms`], and no share or backup has a later time. That is the leader's present,
+//!   or for a blocked key the end of its block.
 //! - Whatever the sum counted at `from_ms`, it counts at `to_ms`: a fixed window's permits, a bucket's deficit, and a
 //!   sliding window's grants, of which those after `to_ms` become one grant at that time. So if all shares were ahead,
 //!   their sum is the record that core's clamp returns.
@@ -24,8 +26,8 @@
 //!
 //! # Tests
 //!
-//! - `book/tests.rs` compares a clamped sum with core's clamped record.
-//! - `node/tests/clocks.rs` checks the counts, debt and blocks after a clamp, and again under the next leader.
+//! - `src/book/tests.rs` compares a clamped sum with core's clamped record.
+//! - `src/node/tests/clocks.rs` checks the counts, debt and blocks after a clamp, and again under the next leader.
 //! - `tests/deploys/test_clock_steps.py` compares real processes with the model in `tests/reference/wrong_clock.py`.
 
 use super::backup::Backup;
@@ -142,7 +144,9 @@ impl Row {
         Ok(Done { clamps, renews_backup: true, ..done })
     }
 
-    /// Returns which clock is wrong, if the key is too far ahead of `now_ms`. Only a caller's clock can tell.
+    /// Returns which clock is wrong, if the key is too far ahead of `now_ms`.
+    ///
+    /// The key's time and the leader's contradict each other, so the caller's clock decides. Without one, nothing moves.
     pub(super) fn wrong_clock(
         &mut self,
         policies: &Policies,

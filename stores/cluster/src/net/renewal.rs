@@ -49,16 +49,17 @@ impl CertificateFiles {
         let current = last_good.load_full();
         let mut found = Certificates::clone(&current);
         let mut renewal = Renewal::default();
-        for (option, path, value) in [
-            ("cert_file", &self.cert, &mut found.cert),
-            ("key_file", &self.key, &mut found.key),
-            ("ca_file", &self.ca, &mut found.ca),
+        // Not the options' names, which JavaScript spells in one way in a URL and in another in `Cluster.join`.
+        for (file, path, value) in [
+            ("the certificate file", &self.cert, &mut found.cert),
+            ("the key file", &self.key, &mut found.key),
+            ("the CA file", &self.ca, &mut found.ca),
         ] {
             let Some(path) = path else { continue };
             match reread(path) {
                 Ok(content) => *value = content,
                 // The other files may still fit the last value, as when only root could read an unchanged key.
-                Err(error) => renewal.problems.push(format!("{option} cannot be reread: {error}")),
+                Err(error) => renewal.problems.push(format!("{file} cannot be reread: {error}")),
             }
         }
         if found != *current {

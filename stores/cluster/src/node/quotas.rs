@@ -63,7 +63,7 @@ impl Node {
             && !std::mem::replace(&mut self.peers.get(to).is_reported, true)
         {
             log::warn!(
-                "ratelimit cluster: a process of an older release ignores blocks and debt if it decides; update it"
+                "ratelimit cluster: a process of an older release ignores blocks and debt if it becomes the leader; update it"
             );
         }
     }

@@ -268,7 +268,7 @@ impl Node {
         let ahead_ms = latest_ms.saturating_sub(self.now.unix_ms);
         if ahead_ms >= MAX_AHEAD_MS {
             log::warn!(
-                "ratelimit cluster: the clocks of two processes differ by at least {ahead_ms} ms; a key can be refused for so long"
+                "ratelimit cluster: the clocks of two processes differ by at least {ahead_ms} ms; a key can be denied for that long"
             );
         }
     }

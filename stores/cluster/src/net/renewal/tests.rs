@@ -101,9 +101,9 @@ fn a_file_that_is_missing_or_a_pipe_keeps_its_last_value() {
     let path = files.directory.join("ca_file");
     fs::remove_file(&path).unwrap();
     let (is_renewed, problems) = files.renew();
-    assert!(is_renewed && problems.starts_with("ca_file cannot be reread"), "{problems}");
+    assert!(is_renewed && problems.starts_with("the CA file cannot be reread"), "{problems}");
     assert!(std::process::Command::new("mkfifo").arg(&path).status().unwrap().success());
-    assert_eq!(files.renew(), (false, "ca_file cannot be reread: it is not a regular file".into()));
+    assert_eq!(files.renew(), (false, "the CA file cannot be reread: it is not a regular file".into()));
     assert!(files.is_using(&renewed));
 }
 
