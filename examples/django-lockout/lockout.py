@@ -43,7 +43,9 @@ class LockoutBackend(BaseBackend):
     def authenticate(self, request: HttpRequest | None, **credentials: Any) -> Any:
         """Returns the user. Raises `PermissionDenied` for wrong credentials, and `RateLimited` over a limit."""
         if request is None:
-            raise ImproperlyConfigured("LockoutBackend needs the client's address: call authenticate(request, ...)")
+            raise ImproperlyConfigured(
+                "LockoutBackend needs the client's address: call authenticate(request, ...), or in tests force_login"
+            )
         user_model: Any = get_user_model()
         field = "username" if "username" in credentials else user_model.USERNAME_FIELD
         if field not in credentials:

@@ -89,6 +89,7 @@ TWO_CALLS = {
     "express": Hook(programs.express, "/plain/login"),
     "express4": Hook(programs.express, "/express4/login"),
     "express-lockout": Hook(programs.express, "/lockout/login"),
+    "express-queue": Hook(programs.express, "/queued", has_queue=True),
     "passport": Hook(programs.express, "/passport"),
     "authjs": Hook(
         programs.express,

@@ -120,10 +120,11 @@ def express(directory: Path) -> Command:
     denial, invalid = inline("GraphQL and tRPC", "new TRPCError")
     to_trpc = 'import { TRPCError } from "@trpc/server";\n'
     to_trpc += f"export const trpcDenial = () => {denial}, trpcInvalid = () => {invalid};"
+    with_queue = js_guide("Queue parallel logins", exports="app, isValidInTurn")
     modules = {
-        "plain": js_guide("Passport", "GraphQL and tRPC", exports="app, login") + to_trpc,
+        "plain": js_guide("Passport", "GraphQL and tRPC", exports="app, login, sendDenial") + to_trpc,
         "express4": changed(js_guide(), {'from "express"': 'from "express4"'}),
-        "lockout": changed(js_guide(), {'name: "login-account"': f'name: "login-account", {lockout}'}),
+        "lockout": changed(with_queue, {'name: "login-account"': f'name: "login-account", {lockout}'}),
         "authjs": changed(js_guide("Auth.js", exports="authorize"), {"byIp()": "byIp({ trustedProxies: 1 })"}),
         "middleware": js_guide("Limit a login that you cannot edit", exports="app, attempts, authRoutes"),
     }
@@ -157,6 +158,7 @@ def java(directory: Path) -> Command:
         "(OnStoreError.LOCAL)": f"(OnStoreError.LOCAL).deadline(java.time.Duration.ofMillis({LONG_MS}))",
     }
     servlet = {
+        "public class": "class",  # It becomes a local class.
         '"correct horse".equals(password)': "compare(password)",
         "ClientOptions.DEFAULT": "ClientOptions.behind(1)",
     }

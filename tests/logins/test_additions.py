@@ -33,7 +33,7 @@ def test_without_a_queue_ten_right_passwords_at_once_start_a_lockout(user):
     assert user.retry_after_s > WINDOW_S
 
 
-@two_calls("fastapi-queue", "drf-basic")
+@two_calls("fastapi-queue", "express-queue", "drf-basic")
 def test_with_a_queue_all_ten_pass(user):
     assert user.at_once(10, RIGHT) == [WELCOME] * 10
 

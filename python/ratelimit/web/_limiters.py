@@ -46,7 +46,7 @@ class Limiters:
             if given := [name for name in STORE_OPTIONS if name in self.options]:
                 advice = (
                     'For a limiter or its views give the option to shared(...). For a text add store="memory://". '
-                    'A text is a policy string, such as "100/minute"'
+                    'Text means a policy string, such as "100/minute"'
                 )
                 raise TypeError(f"{given[0]} is given without a store. {advice}")
         elif not self._name:

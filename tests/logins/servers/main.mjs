@@ -10,7 +10,8 @@ import passport from "passport";
 import { RateLimited } from "ratelimit-rs";
 import { authorize } from "./authjs.mjs";
 import { compare } from "./compare.mjs";
-import { login, trpcDenial, trpcInvalid } from "./plain.mjs";
+import { isValidInTurn } from "./lockout.mjs";
+import { login, sendDenial, trpcDenial, trpcInvalid } from "./plain.mjs";
 
 const app = express();
 
@@ -32,6 +33,11 @@ for (const name of ["plain", "express4", "lockout", "middleware", "refund0", "re
   // As a function, so that the page's own Express handles its errors.
   app.use(`/${name}`, (request, response) => page.app(request, response));
 }
+
+app.post("/queued", express.json(), async ({ ip, body }, response) => {
+  if (await isValidInTurn(ip, body.username, body.password)) response.json("welcome");
+  else response.sendStatus(401);
+});
 
 const redirects = { session: false, successRedirect: "/welcome", failureRedirect: "/form" };
 app.post("/passport", express.json(), passport.authenticate("local", redirects));
@@ -65,4 +71,5 @@ const procedure = trpc.procedure
 const router = trpc.router({ login: procedure });
 app.use("/trpc", createExpressMiddleware({ router, createContext: ({ req }) => ({ req }) }));
 
+app.use(sendDenial);
 app.listen(Number(process.env.PORT), "127.0.0.1").on("listening", () => console.log("listening on", process.env.PORT));

@@ -71,7 +71,7 @@ export function checkLimitOptions<R, C>(
   for (const option of inheritsStore || "store" in options ? [] : OF_A_STORE) {
     const advice =
       'For a limiter or its views give the option to shared(…). For a text add store: "memory://". ' +
-      "A text is a policy string";
+      "Text means a policy string";
     if (options[option] !== undefined) misuse(option, `${option} needs store. ${advice}`);
   }
 }

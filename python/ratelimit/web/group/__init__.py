@@ -117,7 +117,8 @@ class Limits:
         """Returns a limiter in the group's store, for checks in your own code.
 
         The result is cached. If the group is not configured yet, as at import, the limiter takes the configuration at
-        its first use. It does not follow a later `configure`.
+        its first use. It does not follow a later `configure`. The group's options for requests, such as `skip`,
+        `dry_run` and `on_denied`, do not apply to it.
 
         Args:
             policies: A policy string such as `"3/hour"`, a `Policy`, or a list of up to four.
