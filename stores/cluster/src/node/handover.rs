@@ -41,7 +41,7 @@ impl Node {
         // An older release does not tell which keys it has reset.
         let is_refused = !self.peers.get(leader).knows_handover && self.handover.take().is_some();
         let forgotten = self.forget_others();
-        if is_refused && forgotten.into_iter().any(|owner| self.peers.is_gone(owner, self.now.mono_ms)) {
+        if is_refused && forgotten.into_iter().any(|owner| self.peers.is_down_for_good(owner, self.now.mono_ms)) {
             log::warn!(
                 "ratelimit cluster {}: this process was paused or found an older leader, and dropped the counters of \
                  members that have exited; their permits can be granted again",

@@ -143,8 +143,9 @@ impl Peers {
         }
     }
 
-    /// Returns whether a process is down and not expected to bring its book back.
-    pub(super) fn is_gone(&self, id: NodeId, now_ms: u64) -> bool {
+    /// Returns whether a process is down and not expected to bring its book back. This process is no peer, so
+    /// it is true for its own ID.
+    pub(super) fn is_down_for_good(&self, id: NodeId, now_ms: u64) -> bool {
         !self.is_up(id) && self.absent.get(&id).is_none_or(|peer| !peer.may_return(now_ms))
     }
 
@@ -241,7 +242,7 @@ impl Membership for LeaderView<'_> {
         if self.peers.keeps_spent_shares {
             return false;
         }
-        id != self.leader && self.peers.is_gone(id, self.now.mono_ms)
+        id != self.leader && self.peers.is_down_for_good(id, self.now.mono_ms)
     }
 
     fn margin_ms(&self) -> u64 {
