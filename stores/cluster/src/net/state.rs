@@ -154,7 +154,7 @@ impl State {
         if let Some(before) =
             self.targets.at(address).filter(|before| *before < id && !self.routes.is_connected(*before))
         {
-            self.step(Input::Ended(before), now);
+            self.step(ended_at(before, address), now);
         }
         self.targets.learn(id, address, now.mono_ms);
     }
@@ -280,4 +280,9 @@ impl State {
             }
         }
     }
+}
+
+/// Returns the input for a process that no longer listens at its address.
+pub(super) fn ended_at(id: NodeId, address: SocketAddr) -> Input {
+    if address.ip().to_canonical().is_loopback() { Input::EndedLocally(id) } else { Input::Ended(id) }
 }

@@ -21,7 +21,7 @@ use calls::Pending;
 use handover::Handover;
 use message::Body;
 pub(crate) use message::{Book, Message, NodeId, Outcome, Session, WireDecision};
-use peers::Peers;
+use peers::{Exit, Peers};
 use resets::ResetLog;
 use slices::{Round, SLICE_BYTES};
 use std::collections::BTreeMap;
@@ -55,8 +55,10 @@ pub(crate) enum Input {
     Up(NodeId),
     /// A process was reported as down.
     Down(NodeId),
-    /// A process has exited: its port refuses connections, or another process holds it.
+    /// A process seems to have exited: its port refuses connections, or another process holds it.
     Ended(NodeId),
+    /// The same at a loopback address, where no network partition can be the cause.
+    EndedLocally(NodeId),
     /// A process was found that supports the slice messages.
     KnowsSlices(NodeId),
     /// A process was found that supports the quota messages.
@@ -195,7 +197,8 @@ impl Node {
                 self.peers.set_down(peer, now.mono_ms);
                 self.lose(peer);
             }
-            Input::Ended(peer) => self.peers.set_ended(peer),
+            Input::Ended(peer) => self.peers.set_ended(peer, Exit::Likely),
+            Input::EndedLocally(peer) => self.peers.set_ended(peer, Exit::Certain),
             Input::KnowsSlices(peer) => {
                 self.find(peer);
                 self.peers.get(peer).knows_slices = true;

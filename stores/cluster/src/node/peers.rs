@@ -9,6 +9,16 @@ use std::collections::{BTreeMap, HashSet};
 /// How long decisions are marked as degraded after a process was lost.
 const DEGRADED_MS: u64 = 600_000;
 
+/// What the port of a process shows about its exit. A process that is only down may come back.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Exit {
+    #[default]
+    Unknown,
+    /// A firewall that rejects connections looks the same, so the process may only be partitioned.
+    Likely,
+    Certain,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Peer {
     /// Whether messages reach it.
@@ -22,8 +32,9 @@ pub(super) struct Peer {
     pub(super) is_leaving: bool,
     /// When it was lost without leaving.
     lost_at_ms: Option<u64>,
-    /// Whether its port shows that it has exited. A process that is only down may come back.
-    has_ended: bool,
+    /// Whether it was ever lost. Unlike `lost_at_ms`, this stays when it is found again.
+    was_lost: bool,
+    exit: Exit,
     /// Since when it is absent and has no share left.
     empty_since_ms: Option<u64>,
     pub(super) knows_slices: bool,
@@ -62,7 +73,7 @@ impl Peer {
     }
 
     fn may_return(&self, now_ms: u64) -> bool {
-        self.is_lost(now_ms) && !self.has_ended
+        self.is_lost(now_ms) && self.exit == Exit::Unknown
     }
 }
 
@@ -113,7 +124,7 @@ impl Peers {
     /// Makes a process that is not up a member.
     pub(super) fn set_up(&mut self, id: NodeId) {
         let peer = self.absent.remove(&id).unwrap_or_default();
-        self.members.insert(id, Peer { lost_at_ms: None, has_ended: false, empty_since_ms: None, ..peer });
+        self.members.insert(id, Peer { lost_at_ms: None, exit: Exit::Unknown, empty_since_ms: None, ..peer });
         self.last_lost_ms = self.absent.values().filter_map(|peer| peer.lost_at_ms).max();
     }
 
@@ -121,14 +132,16 @@ impl Peers {
         let Some(mut peer) = self.members.remove(&id) else { return };
         if !peer.is_leaving {
             peer.lost_at_ms = Some(now_ms);
+            peer.was_lost = true;
             self.last_lost_ms = Some(now_ms);
         }
         self.absent.insert(id, Peer { is_open: false, has_joined: false, transfer: None, ..peer });
     }
 
-    pub(super) fn set_ended(&mut self, id: NodeId) {
+    pub(super) fn set_ended(&mut self, id: NodeId, exit: Exit) {
         if self.find(id).is_some() {
-            self.get(id).has_ended = true;
+            let peer = self.get(id);
+            peer.exit = peer.exit.max(exit);
         }
     }
 
@@ -168,6 +181,16 @@ impl Peers {
     /// Returns whether a process is missing that may only be paused or partitioned.
     pub(super) fn may_any_return(&self, now_ms: u64) -> bool {
         self.is_any_lost(now_ms) && self.absent.values().any(|peer| peer.may_return(now_ms))
+    }
+
+    /// Returns whether books may still arrive from the other side of a partition, or from a paused process.
+    ///
+    /// It is true in more cases than `may_any_return`, because it only keeps data for longer, and nobody waits for it.
+    fn may_books_return(&self, now_ms: u64) -> bool {
+        let is_rejoining = |peer: &Peer| peer.was_lost && !peer.has_joined;
+        let may_be_running = |peer: &Peer| peer.is_lost(now_ms) && peer.exit != Exit::Certain;
+        self.members.values().any(is_rejoining)
+            || (self.is_any_lost(now_ms) && self.absent.values().any(may_be_running))
     }
 
     pub(super) fn set_closed(&mut self, id: NodeId) {
@@ -214,13 +237,13 @@ impl Peers {
     /// While a former leader may return, they stay for a while: their sessions show that its copies of their books are
     /// outdated, and those may hold permits that were refunded since.
     pub(super) fn forget_absent(&mut self, owners: &HashSet<NodeId>, now_ms: u64) {
-        let may_any_return = self.may_any_return(now_ms);
+        let may_books_return = self.may_books_return(now_ms);
         self.absent.retain(|id, peer| {
             if owners.contains(id) || peer.is_lost(now_ms) {
                 return true;
             }
             let empty_since_ms = *peer.empty_since_ms.get_or_insert(now_ms);
-            may_any_return && now_ms - empty_since_ms < DEGRADED_MS
+            may_books_return && now_ms - empty_since_ms < DEGRADED_MS
         });
     }
 
@@ -251,7 +274,7 @@ impl Membership for LeaderView<'_> {
         let clocks = self.peers.members().filter_map(|(_, peer)| peer.clock_ms(mono_ms));
         let ahead_ms = unix_ms.saturating_sub(clocks.min().unwrap_or(unix_ms));
         // A bucket that seems full on this side of a partition may not be, once the sides add up their permits.
-        let apart_ms = if self.peers.may_any_return(mono_ms) { DEGRADED_MS } else { 0 };
+        let apart_ms = if self.peers.may_books_return(mono_ms) { DEGRADED_MS } else { 0 };
         ahead_ms.saturating_add(apart_ms)
     }
 }

@@ -1,4 +1,4 @@
-use super::{Arc, Hub, NodeId, SocketAddr, lock};
+use super::{Arc, Hub, Input, NodeId, SocketAddr, ended_at, lock};
 use ratelimit_core::ManualClock;
 
 impl Hub {
@@ -60,4 +60,15 @@ fn a_leaving_process_awaits_no_lookup() {
     assert!(hub.due().awaits_lookups);
     hub.leave();
     assert!(!hub.due().awaits_lookups);
+}
+
+#[test]
+fn only_a_loopback_port_proves_an_exit() {
+    let id = NodeId { started_ms: 1, random: 1 };
+    for (address, is_proof) in
+        [("127.0.0.1:1", true), ("[::1]:1", true), ("[::ffff:127.0.0.1]:1", true), ("192.0.2.1:1", false)]
+    {
+        let input = ended_at(id, address.parse().unwrap());
+        assert_eq!(matches!(input, Input::EndedLocally(_)), is_proof, "{address}");
+    }
 }

@@ -1,10 +1,10 @@
 //! Which shares of exited members a busy key drops, and what the others cost in a handover.
 
 use super::group::{Group, id};
-use super::quotas::{act, connect, cut_off, groups, restart, start};
+use super::quotas::{act, connect, crash, cut_off, groups, restart, start};
 use super::rules::{key, later, limit, take};
 use crate::call::{Action, ClusterCall, Limit, Operation, Reply};
-use crate::node::{Body, Input, Message, Mode};
+use crate::node::{Body, Input, Message, Mode, NodeId};
 
 fn leave(group: &mut Group, process: usize) {
     group.step(process, Input::Leave);
@@ -73,38 +73,95 @@ fn a_returning_leader_does_not_revive_a_lease_that_an_exited_member_has_released
     }
 }
 
+/// What one side of a partition learns about a member on the other, after it is down: nothing, that a firewall rejects
+/// connections, or that it is up again while its book has not arrived.
+const SIGNS: [fn(NodeId) -> Input; 3] = [Input::Down, Input::Ended, Input::Up];
+
 #[test]
-fn a_paused_leader_does_not_revive_a_refund_of_a_member_that_has_no_share_left() {
-    for mut group in groups() {
-        let (limit, at_ms) = (limit("sliding 9/hour"), group.now.unix_ms);
-        act(&mut group, 2, &limit, Action::Take { cost: 5 });
-        cut_off(&mut group, 0);
-        assert_eq!(act(&mut group, 2, &limit, Action::Refund { cost: 5, at_ms }), Reply::Refunded(5));
-        leave(&mut group, 2);
-        later(&mut group, 61_000);
-        assert_eq!(group.nodes[1].books.len(), 0);
-        group.nodes[0].now.mono_ms -= 500;
-        connect(&mut group, 0);
-        assert_eq!(used(&mut group, 1, &limit), 0);
+fn a_former_leader_does_not_revive_a_refund_of_a_member_that_has_no_share_left() {
+    for sign in SIGNS {
+        for mut group in groups() {
+            let (limit, at_ms) = (limit("sliding 9/hour"), group.now.unix_ms);
+            act(&mut group, 2, &limit, Action::Take { cost: 5 });
+            cut_off(&mut group, 0);
+            assert_eq!(act(&mut group, 2, &limit, Action::Refund { cost: 5, at_ms }), Reply::Refunded(5));
+            leave(&mut group, 2);
+            later(&mut group, 61_000);
+            group.step(1, sign(id(0)));
+            // Each new member makes the leader forget the exited ones that it no longer needs.
+            group.step(1, Input::Up(id(9)));
+            group.step(1, Input::Down(id(9)));
+            group.step(1, Input::EndedLocally(id(9)));
+            group.nodes[0].now.mono_ms -= 500;
+            connect(&mut group, 0);
+            assert_eq!(used(&mut group, 1, &limit), 0, "{:?}", sign(id(0)));
+        }
     }
 }
 
 #[test]
 fn a_bucket_that_is_full_on_one_side_of_a_partition_keeps_its_shares() {
-    for mut group in groups() {
-        let limit = limit("bucket 10 + 1/s; sliding 99/5s");
-        act(&mut group, 2, &limit, Action::Take { cost: 10 });
-        leave(&mut group, 2);
-        cut_off(&mut group, 1);
-        act(&mut group, 1, &limit, Action::Charge { cost: 100 });
-        for _ in 0..10 {
-            later(&mut group, 4_000);
-            assert!(take(&mut group, 0, &limit, "ada").is_allowed());
+    for sign in SIGNS {
+        for mut group in groups() {
+            let limit = limit("bucket 10 + 1/s; sliding 99/5s");
+            act(&mut group, 2, &limit, Action::Take { cost: 10 });
+            leave(&mut group, 2);
+            cut_off(&mut group, 1);
+            group.step(0, sign(id(1)));
+            act(&mut group, 1, &limit, Action::Charge { cost: 100 });
+            for _ in 0..10 {
+                later(&mut group, 4_000);
+                assert!(take(&mut group, 0, &limit, "ada").is_allowed());
+            }
+            connect(&mut group, 1);
+            // 41.5 seconds have passed. The leader has replaced its own permits each time it found the bucket full.
+            assert_eq!(used(&mut group, 0, &limit), 10 + 100 + 1 - 41, "{:?}", sign(id(1)));
         }
-        connect(&mut group, 1);
-        // 41.5 seconds have passed. The leader has replaced its own permits each time it found the bucket full.
-        assert_eq!(used(&mut group, 0, &limit), 10 + 100 + 1 - 41);
     }
+}
+
+/// Returns after how many minutes a busy key drops an exited member's share, while `disturb` runs each minute.
+fn minutes_until_dropped(disturb: impl Fn(&mut Group)) -> Option<u32> {
+    let ([mut group, _], limit) = (groups(), limit("bucket 20 + 2/s; sliding 99/5s"));
+    act(&mut group, 2, &limit, Action::Take { cost: 10 });
+    leave(&mut group, 2);
+    (1..20).find(|_| {
+        disturb(&mut group);
+        // `disturb` takes up to a second.
+        keep_busy(&mut group, 0, &limit, 59);
+        !group.nodes[0].books.owners().contains(&id(2))
+    })
+}
+
+#[test]
+fn workers_that_are_killed_again_and_again_delay_the_drop_only_on_another_machine() {
+    let kill_worker = |group: &mut Group, ended: fn(NodeId) -> Input| {
+        let worker = group.nodes.len();
+        start(group);
+        crash(group, worker);
+        group.step(0, ended(id(worker)));
+    };
+    assert_eq!(minutes_until_dropped(|group| kill_worker(group, Input::EndedLocally)), Some(1));
+    assert_eq!(minutes_until_dropped(|group| kill_worker(group, Input::Ended)), Some(11));
+}
+
+#[test]
+fn a_member_that_never_joins_delays_the_drop_only_if_it_was_lost() {
+    assert_eq!(minutes_until_dropped(|group| group.step(0, Input::Up(id(9)))), Some(1));
+    let lose_and_find = |group: &mut Group| {
+        group.step(0, Input::Down(id(1)));
+        group.step(0, Input::Up(id(1)));
+    };
+    assert_eq!(minutes_until_dropped(lose_and_find), Some(11));
+}
+
+#[test]
+fn a_member_that_has_rejoined_does_not_delay_the_drop() {
+    let partition = |group: &mut Group| {
+        cut_off(group, 1);
+        connect(group, 1);
+    };
+    assert_eq!(minutes_until_dropped(partition), Some(1));
 }
 
 #[test]

@@ -304,7 +304,7 @@ impl Network {
                     let id = self.processes[other].node.id;
                     self.input(process, Input::Down(id));
                     if !self.processes[other].is_alive {
-                        self.input(process, Input::Ended(id));
+                        self.input(process, Input::EndedLocally(id));
                     }
                 }
             }

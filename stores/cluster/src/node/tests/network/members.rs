@@ -41,7 +41,7 @@ impl Network {
         let exited: Vec<_> = self.processes.iter().filter(|it| !it.is_alive).map(|it| it.node.id).collect();
         for process in self.alive() {
             for id in &exited {
-                self.input(process, Input::Ended(*id));
+                self.input(process, Input::EndedLocally(*id));
             }
         }
     }
