@@ -1,7 +1,7 @@
 //! The sum of the shares decides as one limiter does, also after the deciding process changes.
 
 use super::spent::SweepTimes;
-use super::{Books, Done, Membership, SizeBudget};
+use super::{Books, Done, Membership, SizeBudget, State};
 use crate::call::{Action, ClusterCall, Limit, Operation, StoredKey};
 use crate::node::{NodeId, Outcome, WireDecision};
 use crate::random::Random;
@@ -229,4 +229,21 @@ fn the_share_of_an_exited_process_stays_while_it_has_the_only_backup() {
     assert!(outlasts_sweep(&mut processes, 5_000));
     processes.counted.renew_backup(&processes.limit, &key, &[id(1)]);
     assert!(!outlasts_sweep(&mut processes, 10_000));
+}
+
+/// The first share changes behind the row's cache, so only a scan would find its permits and its backup.
+#[test]
+fn a_check_of_windows_reads_no_share_of_another_process() {
+    let mut processes = Processes::new(&Policy::parse_stack("9/month; sliding 9/hour").unwrap());
+    assert!(processes.decide(0, 1, 1).is_allowed());
+    assert!(processes.decide(1, 2, 1).is_allowed());
+    let table = &mut processes.counted.tables[0];
+    let share = table.rows.at_mut(0).share(id(0), &table.policies);
+    share.states = vec![State::Window(5), State::Log(vec![(1, 5)]), State::Backup(Default::default())];
+
+    let operation = Operation::Take { key: processes.key.clone(), cost: 1 };
+    let call = ClusterCall { limit: processes.limit.clone(), now_ms: None, operation };
+    let done = processes.counted.answer(id(1), &call, 3, Some(3), &Gone(vec![id(0)])).unwrap();
+    let Outcome::Decision(WireDecision(decision)) = done.answer else { panic!("{done:?}") };
+    assert_eq!((decision.remaining, done.renews_backup), (6, false));
 }

@@ -31,7 +31,7 @@ pub(super) struct Peer {
     pub(super) heard: Session,
     pub(super) is_leaving: bool,
     /// When it was lost without leaving.
-    lost_at_ms: Option<u64>,
+    pub(super) lost_at_ms: Option<u64>,
     /// Whether it was ever lost. Unlike `lost_at_ms`, this stays when it is found again.
     was_lost: bool,
     exit: Exit,

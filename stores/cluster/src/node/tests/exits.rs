@@ -4,7 +4,7 @@ use super::group::{Group, id};
 use super::quotas::{act, connect, crash, cut_off, groups, restart, start};
 use super::rules::{key, later, limit, take};
 use crate::call::{Action, ClusterCall, Limit, Operation, Reply};
-use crate::node::{Body, Input, Message, Mode, NodeId};
+use crate::node::{Body, Input, Message, Mode, NodeId, Session};
 
 fn leave(group: &mut Group, process: usize) {
     group.step(process, Input::Leave);
@@ -181,6 +181,20 @@ fn a_leader_whose_clock_is_ahead_of_a_member_keeps_the_shares() {
         }
         assert_eq!(group.nodes[0].books.owners().contains(&id(2)), is_ahead);
     }
+}
+
+/// The exited member is put in a state that none can have, which a scan would find.
+#[test]
+fn a_check_scans_no_exited_member() {
+    let ([mut group, _], limit) = (groups(), limit("9/month"));
+    let _ = take(&mut group, 2, &limit, "ada");
+    leave(&mut group, 2);
+    let leader = &mut group.nodes[0];
+    leader.expect_slices(id(2), Session::MAX);
+    leader.peers.get(id(2)).lost_at_ms = Some(group.now.mono_ms);
+    // It would wait for the slices, or be degraded.
+    let decision = take(&mut group, 1, &limit, "ada");
+    assert_eq!((decision.remaining, decision.degraded), (7, false));
 }
 
 /// Returns how many shares and books the slices of a handover carry, while a key that all workers have used is busy.

@@ -247,6 +247,22 @@ fn backups_end_with_a_release_a_reset_and_a_sweep() {
 }
 
 #[test]
+fn a_refund_right_after_a_leader_change_renews_the_backup() {
+    for mut group in groups() {
+        let (limit, at_ms) = (limit(BUCKET), group.now.unix_ms);
+        act(&mut group, 1, &limit, Action::Charge { cost: 20 });
+        act(&mut group, 1, &limit, Action::Charge { cost: 30 });
+        // No time passes, because the new leader's first tick renews every backup.
+        group.nodes[0].mode = Mode::Left;
+        tell(&mut group, 0, Input::Down);
+        group.run(usize::MAX);
+        assert_eq!(act(&mut group, 1, &limit, Action::Refund { cost: 30, at_ms }), Reply::Refunded(30));
+        crash(&mut group, 1);
+        assert_eq!(next(&mut group, 2, &limit).0, at_ms + 11_000);
+    }
+}
+
+#[test]
 fn an_older_leader_gets_no_new_call() {
     let (mut group, limit) = (Group::new(2, 10), limit("5/hour"));
     assert_eq!([0, 1].map(|process| group.nodes[process].has_quotas()), [true, false]);
