@@ -4,6 +4,7 @@
 
 use rustls::{AlertDescription, CertificateError, Error};
 
+const REQUIRED: &str = "it requires a certificate";
 const WRONG_PURPOSE: &str = "is not valid for both client and server use";
 
 /// Returns what is wrong with a certificate, as the predicate of a sentence.
@@ -19,13 +20,13 @@ pub(super) fn defect(error: &CertificateError) -> String {
 }
 
 /// Describes a handshake's error, if a certificate of either end has caused it.
-pub(super) fn describe(error: &Error) -> Option<String> {
+pub(super) fn describe(error: &Error, has_secret: bool) -> Option<String> {
     match error {
         Error::InvalidCertificate(error) => Some(format!("its certificate {}", defect(error))),
         Error::NoCertificatesPresented => Some("it has no certificate".into()),
         Error::AlertReceived(alert) => {
             let reason = match alert {
-                AlertDescription::CertificateRequired => return Some("it requires a certificate".into()),
+                AlertDescription::CertificateRequired => return Some(REQUIRED.into()),
                 AlertDescription::CertificateExpired => "has expired or is not valid yet",
                 AlertDescription::UnknownCA | AlertDescription::DecryptError => {
                     "is not signed by the CA that it trusts"
@@ -34,6 +35,10 @@ pub(super) fn describe(error: &Error) -> Option<String> {
                 AlertDescription::BadCertificate | AlertDescription::CertificateUnknown => "is invalid",
                 _ => return None,
             };
+            // The rejected certificate is a temporary one, of which the user knows nothing.
+            if has_secret {
+                return Some(REQUIRED.into());
+            }
             Some(format!("it rejects this process's certificate, which {reason}"))
         }
         _ => None,

@@ -93,16 +93,16 @@ impl fmt::Display for HandshakeError {
 
 impl From<io::Error> for HandshakeError {
     fn from(error: io::Error) -> HandshakeError {
-        let tls_error = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
-        if let Some(reason) = tls_error.and_then(certificate_error::describe) {
-            return HandshakeError::Certificate(reason);
-        }
-        match tls_error {
+        match tls_error(&error) {
             Some(rustls::Error::InvalidMessage(_)) => HandshakeError::Plaintext,
             None if error.kind() == io::ErrorKind::UnexpectedEof => HandshakeError::Closed,
             _ => HandshakeError::Io(error),
         }
     }
+}
+
+fn tls_error(error: &io::Error) -> Option<&rustls::Error> {
+    error.get_ref()?.downcast_ref()
 }
 
 /// A connection whose other end belongs to the cluster.
@@ -127,6 +127,13 @@ pub(crate) async fn introduce(
     match timeout(DEADLINE, exchange(socket, role, tls, me)).await {
         // This process was paused, and the peer gave up on it.
         Ok(Err(HandshakeError::Closed)) if began.elapsed() >= DEADLINE => Err(HandshakeError::TimedOut),
+        Ok(Err(HandshakeError::Io(error))) => {
+            let has_secret = tls.is_some_and(Tls::has_secret);
+            match tls_error(&error).and_then(|error| certificate_error::describe(error, has_secret)) {
+                Some(reason) => Err(HandshakeError::Certificate(reason)),
+                None => Err(HandshakeError::Io(error)),
+            }
+        }
         result => result.unwrap_or(Err(HandshakeError::TimedOut)),
     }
 }

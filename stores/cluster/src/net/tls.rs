@@ -115,6 +115,10 @@ impl Tls {
         Tls { client: Arc::new(client), server: Arc::new(server), secret }
     }
 
+    pub(crate) fn has_secret(&self) -> bool {
+        self.secret.is_some()
+    }
+
     /// Starts a handshake.
     pub(crate) fn start(&self, role: Role) -> Result<Connection, Error> {
         let mut connection = match role {

@@ -148,6 +148,8 @@ async fn both_ends_name_what_is_wrong_with_a_certificate() {
     assert!([at_a, at_b].map(certificate_error).iter().all(|it| it.ends_with("both client and server use")));
     let (at_a, at_b) = meet((&a, Some(&secret(SECRET))), (&b, Some(&good))).await;
     assert_eq!([at_a, at_b].map(certificate_error), ["it requires a certificate", "it has no certificate"]);
+    let (_, at_b) = meet((&a, Some(&good)), (&b, Some(&secret(SECRET)))).await;
+    assert_eq!(certificate_error(at_b), "it requires a certificate");
 }
 
 fn certificate_error(result: Result<Introduction, HandshakeError>) -> String {
