@@ -75,6 +75,10 @@ impl Peer {
     fn may_return(&self, now_ms: u64) -> bool {
         self.is_lost(now_ms) && self.exit == Exit::Unknown
     }
+
+    fn may_be_running(&self, now_ms: u64) -> bool {
+        self.is_lost(now_ms) && self.exit != Exit::Certain
+    }
 }
 
 /// The other processes.
@@ -188,7 +192,7 @@ impl Peers {
     /// It is true in more cases than `may_any_return`, because it only keeps data for longer, and nobody waits for it.
     fn may_books_return(&self, now_ms: u64) -> bool {
         let is_rejoining = |peer: &Peer| peer.was_lost && !peer.has_joined;
-        let may_be_running = |peer: &Peer| peer.is_lost(now_ms) && peer.exit != Exit::Certain;
+        let may_be_running = |peer: &Peer| peer.may_be_running(now_ms);
         self.members.values().any(is_rejoining)
             || (self.is_any_lost(now_ms) && self.absent.values().any(may_be_running))
     }
@@ -265,7 +269,10 @@ impl Membership for LeaderView<'_> {
         if self.peers.keeps_spent_shares {
             return false;
         }
-        id != self.leader && self.peers.is_down_for_good(id, self.now.mono_ms)
+        if id == self.leader || self.peers.is_up(id) {
+            return false;
+        }
+        self.peers.find(id).is_none_or(|peer| !peer.may_be_running(self.now.mono_ms))
     }
 
     fn margin_ms(&self) -> u64 {

@@ -120,6 +120,17 @@ fn a_bucket_that_is_full_on_one_side_of_a_partition_keeps_its_shares() {
     }
 }
 
+#[test]
+fn a_member_behind_a_firewall_does_not_count_as_exited() {
+    let ([mut group, _], limit) = (groups(), limit("sliding 99/5s"));
+    let _ = take(&mut group, 1, &limit, "ada");
+    keep_busy(&mut group, 0, &limit, 610);
+    cut_off(&mut group, 1);
+    group.step(0, Input::Ended(id(1)));
+    keep_busy(&mut group, 0, &limit, 10);
+    assert!(group.nodes[0].books.owners().contains(&id(1)));
+}
+
 /// Returns after how many minutes a busy key drops an exited member's share, while `disturb` runs each minute.
 fn minutes_until_dropped(disturb: impl Fn(&mut Group)) -> Option<u32> {
     let ([mut group, _], limit) = (groups(), limit("bucket 20 + 2/s; sliding 99/5s"));
