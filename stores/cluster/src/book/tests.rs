@@ -231,6 +231,18 @@ fn the_share_of_an_exited_process_stays_while_it_has_the_only_backup() {
     assert!(!outlasts_sweep(&mut processes, 10_000));
 }
 
+/// As when a leaving member sends its share with a wrong time again, after the leader has clamped the others.
+#[test]
+fn a_bucket_keeps_its_shares_while_a_clamp_may_move_other_permits_before_them() {
+    let mut processes = Processes::new(&Policy::parse_stack("bucket 9 + 1/s").unwrap());
+    assert!(processes.decide(0, 1_000, 2).is_allowed());
+    processes.counted = Books::new(10);
+    assert!(processes.decide(1, 100_000, 1).is_allowed());
+    processes.change_leader();
+    assert!(outlasts_sweep(&mut processes, 5_000));
+    assert!(!outlasts_sweep(&mut processes, 100_000));
+}
+
 /// The first share changes behind the row's cache, so only a scan would find its permits and its backup.
 #[test]
 fn a_check_of_windows_reads_no_share_of_another_process() {

@@ -2,17 +2,22 @@
 //!
 //! Each seed runs twice: once as it is, and once with sweeps that keep every share of a busy key, as older releases do.
 //!
-//! - Every reply of the two runs is the same, also during the faults, unless one outlasts all who have noticed it.
-//! - After each fault, a short and a long window count exactly the permits that were granted in them.
+//! - Every reply of the two runs is the same, also during the faults, until the comparison ends.
+//! - After each fault, a short and a long window count exactly the permits that were granted in them since their last
+//!   reset. A crash of the leader takes away its own, and those of exited members.
 //! - At the end, the leader has no share of an exited member in a short window or a bucket that has filled.
+//!
+//! Two things end the comparison of a seed early: a fault that outlasts all who have noticed it, and a handover whose
+//! slices differ. So a search also fails if it has compared too few of its replies.
 
 use super::network::{Network, stored};
 use super::rules::{key, limit};
-use super::search::search;
+use super::search::{search, traced_seed};
 use crate::book::SizeBudget;
 use crate::call::{Action, Limit, Operation, Reply};
 use ratelimit_core::Decision;
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Each limit with the limits of a view. The network's own callers keep all of them busy.
 const LIMITS: [(&str, &[u64]); 8] = [
@@ -28,10 +33,14 @@ const LIMITS: [(&str, &[u64]); 8] = [
 /// The windows of the first limits, in which the key "audit" counts exactly.
 const AUDITED_MS: [u64; 2] = [7_000, u64::MAX];
 /// The limits whose shares have to stay.
-const LONG: [usize; 2] = [1, 7];
+const LONG: [usize; 2] = [1, NEVER_FULL];
+const NEVER_FULL: usize = 7;
 
 /// Far enough for a clamp.
 const WRONG_CLOCK_MS: u64 = 100_000;
+
+/// The least share of a search's replies that has to be compared. A long search reaches about 85 %.
+const MIN_COMPARED_PERCENT: usize = 70;
 
 struct Scenario {
     network: Network,
@@ -39,10 +48,10 @@ struct Scenario {
     is_control: bool,
     /// The process, limit and key of the decisions that can still be refunded or settled.
     grants: Vec<(usize, usize, u8, Decision)>,
-    /// When each permit of the key "audit" was granted. `None` once a clock was wrong, which moves permits.
-    audited: Option<[Vec<u64>; 2]>,
-    /// The time from which the replies of the two runs may differ.
-    comparable_until_ms: u64,
+    /// The process and time of each permit of the key "audit". `None` once a clock was wrong, which moves permits.
+    audited: Option<[Vec<(usize, u64)>; 2]>,
+    /// When the first fault began that may outlast all who have noticed it.
+    unnoticed_from_ms: Option<u64>,
 }
 
 impl Scenario {
@@ -74,10 +83,29 @@ impl Scenario {
         self.network.processes[new].node.peers.keeps_spent_shares = self.is_control || new % 5 == 4;
     }
 
-    /// Takes, charges, blocks, refunds or settles, with or without a view.
+    /// Takes permits of the last bucket that are never refunded, at the start and whenever the earlier ones may be gone.
+    ///
+    /// If a refund let it fill, a clamp could move later permits before the refunded ones, and only the control would
+    /// count the few milliseconds of refill that those have left.
+    fn keep_from_filling(&mut self, process: usize) {
+        // Refunding a decision from before a reset would release the new permits.
+        self.grants.retain(|(_, limit, ..)| *limit != NEVER_FULL);
+        for name in [0, 1] {
+            self.network.await_reply(process, NEVER_FULL, Operation::Take { key: stored(name), cost: 1 });
+        }
+    }
+
+    /// Resets a key, or takes, charges, blocks, refunds or settles, with or without a view.
     fn call(&mut self, process: usize) {
         let random = &mut self.network.random;
         let (mut limit, mut name) = (*random.pick(&[2, 3, 4, 5, 6, 7]), *random.pick(&[0, 1]));
+        if random.one_in(15) {
+            self.network.await_reply(process, limit, Operation::Reset { key: stored(name) });
+            if limit == NEVER_FULL {
+                self.keep_from_filling(process);
+            }
+            return;
+        }
         let cost = *random.pick(&[1, 1, 2, 5]);
         let own = self.grants.iter().rposition(|(owner, ..)| *owner == process);
         let action = match (random.below(12), own) {
@@ -108,7 +136,7 @@ impl Scenario {
             let reply = self.network.await_reply(process, limit, Operation::Take { key: key("audit"), cost: 1 });
             let Reply::Decision(decision) = reply else { panic!("{reply:?}") };
             if let Some(audited) = &mut self.audited {
-                audited[limit].push(decision.at_ms);
+                audited[limit].push((process, decision.at_ms));
             }
         }
     }
@@ -119,10 +147,31 @@ impl Scenario {
             let usage = Operation::Usage { key: key("audit"), limits: Vec::new(), policy: 0 };
             let Reply::Decision(usage) = self.network.await_reply(process, limit, usage) else { panic!("no usage") };
             if let Some(audited) = &self.audited {
-                let granted = audited[limit].iter().filter(|at_ms| usage.at_ms - **at_ms < window_ms).count();
+                let granted = audited[limit].iter().filter(|(_, at_ms)| usage.at_ms - at_ms < window_ms).count();
                 assert_eq!(usage.cost as usize, granted, "the permits of {}", LIMITS[limit].0);
             }
         }
+    }
+
+    fn reset_audited(&mut self) {
+        let (process, limit) = (self.any_member(), *self.network.random.pick(&[0, 1]));
+        self.network.await_reply(process, limit, Operation::Reset { key: key("audit") });
+        if let Some(audited) = &mut self.audited {
+            audited[limit].clear();
+        }
+    }
+
+    /// Replaces the leader without a handover. Only the permits of the surviving members still count.
+    fn crash_leader(&mut self) {
+        let leader = self.leader();
+        self.start(leader);
+        self.wait(0, 300);
+        self.network.crash(leader);
+        for permits in self.audited.iter_mut().flatten() {
+            permits.retain(|(process, _)| self.network.processes[*process].is_alive);
+        }
+        let survivor = self.any_member();
+        self.keep_from_filling(survivor);
     }
 
     /// Replaces some members, after each has made its calls. Those in `spared` only call.
@@ -146,19 +195,20 @@ impl Scenario {
         }
     }
 
-    /// Recycles workers during a pause, during a partition, or under a leader with a wrong clock.
+    /// Recycles workers during a pause, during a partition, under a leader with a wrong clock, or after its crash.
     fn fault(&mut self) {
         let (leader, other) = (self.leader(), self.any_member());
         let mut spared = self.network.staying();
         let rest = spared.iter().filter(|member| **member != other);
         let partition = rest.map(|member| (other.min(*member), other.max(*member))).collect();
+        let kind = self.network.random.below(10);
         // A leader that has joined during the fault cannot know that another one may return. So it takes a bucket for
         // full that the other's shares would fill, and forgets who has refunded a permit that the other still counts.
-        if self.network.random.one_in(6) {
+        if kind < 6 && self.network.random.one_in(6) {
             spared.clear();
-            self.comparable_until_ms = self.comparable_until_ms.min(self.network.now_ms);
+            self.unnoticed_from_ms.get_or_insert(self.network.now_ms);
         }
-        match self.network.random.below(8) {
+        match kind {
             0..3 => {
                 self.network.pause(leader);
                 self.wait(1_500, 0);
@@ -168,6 +218,9 @@ impl Scenario {
             3..6 => {
                 self.network.cut = partition;
                 self.wait(1_500, 0);
+                if self.network.random.one_in(2) {
+                    self.network.reject_connections();
+                }
                 self.recycle(&spared);
                 self.network.cut.clear();
             }
@@ -176,6 +229,10 @@ impl Scenario {
                 self.network.processes[leader].clock_ahead_ms = WRONG_CLOCK_MS;
                 self.recycle(&[leader]);
                 self.network.processes[leader].clock_ahead_ms = 0;
+            }
+            7 | 8 => {
+                self.crash_leader();
+                self.recycle(&[]);
             }
             _ => self.network.disconnect(leader, other),
         }
@@ -208,38 +265,54 @@ fn run(seed: u64, is_control: bool) -> Scenario {
         is_control,
         grants: Vec::new(),
         audited: Some(Default::default()),
-        comparable_until_ms: u64::MAX,
+        unnoticed_from_ms: None,
     };
     for _ in 0..2 + scenario.network.random.below(3) {
         scenario.start(0);
     }
-    // The last bucket never fills. If a refund let it, a clamp could move later permits before the refunded ones, and
-    // only the control would count the few milliseconds of refill that those have left.
-    for name in [0, 1] {
-        scenario.network.await_reply(0, LIMITS.len() - 1, Operation::Take { key: stored(name), cost: 1 });
-    }
+    scenario.keep_from_filling(0);
     for _ in 0..3 {
         scenario.network.settle();
         scenario.recycle(&[]);
         scenario.network.settle();
+        if scenario.network.random.one_in(4) {
+            scenario.reset_audited();
+            scenario.network.settle();
+        }
         scenario.fault();
         scenario.audit();
     }
     scenario
 }
 
-fn simulate(seed: u64) {
-    let (mut scenario, control) = (run(seed, false), run(seed, true));
-    // A key with only spent shares costs the control one more slice. From then on the timing of the runs differs.
-    let mut slices = scenario.network.slices.iter().zip(&control.network.slices);
-    if let Some(((at_ms, _), _)) = slices.find(|(slice, other)| slice.0 == other.0 && slice.1 != other.1) {
-        scenario.comparable_until_ms = scenario.comparable_until_ms.min(*at_ms);
-    }
-    for (reply, expected) in scenario.network.replies.iter().zip(&control.network.replies) {
-        if reply.0 < scenario.comparable_until_ms {
-            assert_eq!(reply, expected, "the time and the reply, with and without dropping");
+/// Returns when the runs first sent different slices at the same time.
+///
+/// A key with only spent shares costs the control one more slice. That draws a delay, so all later timing differs.
+fn slices_differ_from_ms(network: &Network, control: &Network) -> Option<u64> {
+    for ((at_ms, next), (control_ms, control_next)) in network.slices.iter().zip(&control.slices) {
+        if at_ms == control_ms && next != control_next {
+            return Some(*at_ms);
         }
     }
+    None
+}
+
+/// Compares the replies of the two runs for as long as they have to be the same. Returns how many those are.
+fn compare(scenario: &Scenario, control: &Scenario) -> usize {
+    let ends_ms = [scenario.unnoticed_from_ms, slices_differ_from_ms(&scenario.network, &control.network)];
+    let end_ms = ends_ms.into_iter().flatten().min().unwrap_or(u64::MAX);
+    let [replies, expected] = [scenario, control].map(|run| {
+        let replies = &run.network.replies;
+        &replies[..replies.partition_point(|(at_ms, _)| *at_ms < end_ms)]
+    });
+    for (reply, expected) in replies.iter().zip(expected) {
+        assert_eq!(reply, expected, "the time and the reply, with and without dropping");
+    }
+    assert_eq!(replies.len(), expected.len(), "the number of replies, with and without dropping");
+    replies.len()
+}
+
+fn await_forgetting(scenario: &mut Scenario) {
     let leader = scenario.leader();
     scenario.network.processes[leader].node.peers.keeps_spent_shares = false;
     // Blocks have to end first, and debts to be repaid.
@@ -254,11 +327,15 @@ fn simulate(seed: u64) {
 
 #[test]
 fn simulation_of_recycled_workers_forgets_them_and_changes_no_reply() {
-    search(24, simulate);
-}
-
-/// A leaving member sends its share with a wrong time again, after the leader has clamped the others.
-#[test]
-fn a_bucket_keeps_its_shares_while_a_clamp_may_move_other_permits_before_them() {
-    simulate(1720);
+    let (compared, replies) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    search(24, |seed| {
+        let (mut scenario, control) = (run(seed, false), run(seed, true));
+        compared.fetch_add(compare(&scenario, &control), Ordering::Relaxed);
+        replies.fetch_add(scenario.network.replies.len(), Ordering::Relaxed);
+        await_forgetting(&mut scenario);
+    });
+    let percent = 100 * compared.into_inner() / replies.into_inner();
+    println!("{percent} % of the replies were compared");
+    // The comparison of a single seed may end at its first fault.
+    assert!(percent >= MIN_COMPARED_PERCENT || traced_seed().is_some(), "only {percent} % were compared");
 }

@@ -36,6 +36,14 @@ impl Network {
         panic!("the cluster does not settle");
     }
 
+    /// Lets the ports on the other side of a partition refuse connections, as a firewall can.
+    pub(crate) fn reject_connections(&mut self) {
+        for (a, b) in self.cut.clone() {
+            self.input(a, Input::Ended(self.processes[b].node.id));
+            self.input(b, Input::Ended(self.processes[a].node.id));
+        }
+    }
+
     /// Tells everyone which processes have exited, as their closed ports do after a partition.
     pub(crate) fn report_exits(&mut self) {
         let exited: Vec<_> = self.processes.iter().filter(|it| !it.is_alive).map(|it| it.node.id).collect();
