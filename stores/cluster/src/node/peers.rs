@@ -76,6 +76,7 @@ impl Peer {
         self.is_lost(now_ms) && self.exit == Exit::Unknown
     }
 
+    /// Unlike `may_return`, it does not trust a likely exit.
     fn may_be_running(&self, now_ms: u64) -> bool {
         self.is_lost(now_ms) && self.exit != Exit::Certain
     }
