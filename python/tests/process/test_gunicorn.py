@@ -91,7 +91,7 @@ def test_gunicorn_workers_count_separately_and_warn_once(tmp_path: Path) -> None
         taken = [LIMIT - answer.remaining for answer in answers if answer.worker == worker]
         # One permit was taken before the fork.
         assert taken == list(range(2, len(taken) + 2))
-    assert (tmp_path / "log").read_text().count("the process has forked since the limiter was made") == 2
+    assert (tmp_path / "log").read_text().count("the process has forked since the limiter was created") == 2
 
 
 @pytest.mark.parametrize("loading", [["--preload"], []], ids=["preload", "no preload"])

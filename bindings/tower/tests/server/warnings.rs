@@ -179,7 +179,7 @@ async fn options_that_a_store_ignores_are_reported() {
         let [(level, text)] = written().try_into().expect("there is one warning");
         assert_eq!(level, Level::Warn);
         assert!(text.starts_with("ignored_option: ") && text.contains(&format!("leave out {option},")), "{text}");
-        assert_eq!(text.contains("a folder"), cfg!(target_os = "linux"), "{text}");
+        assert_eq!(text.contains("the file store"), cfg!(target_os = "linux"), "{text}");
     };
     let key = KeyFrom::request(|_| Some("key"));
     let plain = RateLimitLayer::shared(limit.clone(), key.clone());
