@@ -98,16 +98,18 @@ def maven(*arguments: str, cwd: Path = HERE) -> str:
 
 
 def programs(page: str) -> dict[str, str]:
-    """Returns the classes in Java blocks. Blocks without a class are one program, but for those that need a server."""
+    """Returns the programs in Java blocks. The other blocks are one program, which only compiles those for a server."""
     blocks = FENCE.findall(page)
-    whole = {found[1]: block for block in blocks if (found := re.search(r"^public class (\w+)", block, re.MULTILINE))}
-    parts = [block for block in blocks if block not in whole.values()]
+    whole = {re.findall(r"class (\w+)", block)[0]: block for block in blocks if "void main(" in block}
+    servlets = [block for block in blocks if "extends HttpServlet" in block]
+    parts = [block for block in blocks if block not in [*whole.values(), *servlets]]
     body = "\n".join(block for block in parts if "context." not in block)
     # RateLimitFilterTest and tests/logins run these in Tomcat.
-    web = "\n".join(block for block in parts if "context." in block)
+    setup = "\n".join(block for block in parts if "context." in block)
+    web = "\n".join(["class Web {", *servlets, "void run(ServletContext context) {", setup, "} }"])
     imports = "\n".join(f"import {name};" for name in IMPORTS)
     main = f"class Examples {{ public static void main(String[] arguments) throws Exception {{\n{body}}} }}"
-    return {**whole, "Examples": f"{imports}\n{main}\nclass Web {{ void run(ServletContext context) {{\n{web}}} }}\n"}
+    return {**whole, "Examples": f"{imports}\n{main}\n{web}\n"}
 
 
 def members(listing: str) -> set[tuple[str, str]]:

@@ -22,6 +22,8 @@ public class Server {
     }
 
     static void setUp(ServletContext context) {
+        // Tomcat's conf/web.xml sets this, but an embedded Tomcat does not read that file.
+        context.setRequestCharacterEncoding("UTF-8");
         // The page's servlet.
         context.addServlet("servlet", new LoginServlet()).addMapping("/servlet");
         context.addServlet("others", new HttpServlet() {}).addMapping("/");
