@@ -11,6 +11,7 @@ import threading
 import time
 import weakref
 from collections.abc import Callable
+from contextlib import suppress
 from contextvars import Context, copy_context
 from functools import partial
 from typing import Any, TypeAlias, TypeVar, cast
@@ -94,9 +95,11 @@ class Threads:
             has_raised = self._run(work)
             errors_in_a_row = errors_in_a_row + 1 if has_raised else 0
             # A thread-local connection may be broken, and Django would never replace it. A new thread opens its own.
-            # One error is more likely the key's, and an abandoned connection stays open until it is collected.
+            # One error is more likely the key's.
             if errors_in_a_row >= 2 and self._start(worker):
-                return
+                break
+        # Not in `finally`: a greenlet that is killed after a fork would close its parent's connections.
+        close_django_connections()
 
     def _run(self, job: Any) -> bool:
         """Runs a `_CallJob`, and returns whether it has raised. A swap store overrides this for its own jobs."""
@@ -108,6 +111,15 @@ class Threads:
             job.end(None, error)
             return True
         return False
+
+
+def close_django_connections() -> None:
+    """Closes those of this thread. They are in reference cycles, so they would outlive it until they are collected."""
+    # Django may be half imported, or a connection broken.
+    with suppress(Exception):
+        # `close_all` would load the settings.
+        if "django.db" in sys.modules and sys.modules["django.conf"].settings.configured:
+            sys.modules["django.db"].connections.close_all()
 
 
 @atexit.register

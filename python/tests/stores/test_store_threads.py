@@ -8,6 +8,7 @@ import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import ContextVar
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -17,6 +18,7 @@ from interpreter import said
 from redis import Redis as Client
 
 from ratelimit import SharedLimiter, redis_through, shared
+from ratelimit._ratelimit import _Notifier, _Pool
 
 Hook = Callable[..., object]
 Create = Callable[[Hook], SharedLimiter]
@@ -233,6 +235,47 @@ def test_idle_threads_end_until_32_are_left_and_those_of_a_swap_store_stay(redis
     assert said(TENANTS + program).split() == ["32", "True", "False"]
 
 
+@pytest.mark.parametrize("is_idle", [True, False], ids=["idle", "replaced after errors"])
+def test_a_thread_that_ends_closes_its_django_connection(is_idle: bool, tmp_path: Path) -> None:
+    program = f"""
+        import django
+        from django.conf import settings
+        from django.db import connections
+        settings.configure(DATABASES=dict(default=dict(ENGINE="django.db.backends.sqlite3", NAME=r"{tmp_path}/db")))
+        django.setup()
+        used = {{}}
+
+        def job():
+            used[threading.current_thread()] = connections["default"]
+            connections["default"].cursor().execute("SELECT 1" if {is_idle} else "no statement")
+
+        for _ in range(32 if {is_idle} else 0):
+            ratelimit._threads.Threads(1).post(threading.Event().wait)
+        ratelimit._threads.alive.clear()
+        threads = ratelimit._threads.Threads(1)
+        threads.post(job)
+        threads.post(job)
+        while not used:
+            time.sleep(0.005)
+        thread, connection = used.popitem()
+        thread.join()
+        print(connection.connection)
+    """
+    assert said(TENANTS + program) == "None\n"
+
+
+def test_a_thread_that_ends_does_not_load_djangos_settings() -> None:
+    program = """
+        import os, django.conf, django.db
+        os.environ["DJANGO_SETTINGS_MODULE"] = "django.conf.global_settings"
+        tenant(lambda *_: 1)
+        while count():
+            time.sleep(0.005)
+        print(django.conf.settings.configured)
+    """
+    assert said(TENANTS + program) == "False\n"
+
+
 def test_a_call_is_not_lost_if_its_thread_ends_just_before_it_is_queued() -> None:
     program = """
         class SlowPool:
@@ -254,18 +297,18 @@ def test_a_call_is_not_lost_if_its_thread_ends_just_before_it_is_queued() -> Non
 
 
 def test_a_light_load_stays_on_one_thread_across_idle_timeouts() -> None:
-    program = """
-        used = set()
-        limiter = tenant(lambda *_: used.add(threading.current_thread()) or 1)
-        # Waits until the spare thread sleeps too.
-        from interpreter import is_waiting
-        for turn in range(6):
-            time.sleep(0.03)
-            while sum(map(is_waiting, threading.enumerate())) < count():
-                time.sleep(0.001)
-            if turn == 0:
-                used.clear()
-            asyncio.run(limiter.acheck("ada"))
-        print(len(used))
-    """
-    assert said(TENANTS + program) == "1\n"
+    # Without threads, because a real timer could fire just as a job is queued, and take it.
+    pool, notifier = _Pool(2, 60_000), _Notifier()
+    used = pool.add_worker()
+    pool.post(int, False)
+    job = used.next().poll()
+    spare = pool.add_worker()
+    job.end(None, None)
+    waits = [spare.next(), used.next()]
+    for token, wait in enumerate(waits):
+        wait.notify(notifier, token)
+        wait.poll()
+    # The spare worker's timer fires.
+    waits[0].poll()
+    pool.post(int, False)
+    assert notifier.take() == [1]
