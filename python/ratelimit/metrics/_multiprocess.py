@@ -30,6 +30,7 @@ from . import (
     REASONS,
     _cluster_members,
     _cluster_roles,
+    _cluster_statuses,
 )
 
 logger = logging.getLogger("ratelimit")
@@ -64,7 +65,7 @@ class Publisher:
         self._lock = allocate_lock()
         self._has_started = self._has_failed = self._has_ended = False
         self._is_idle_child = False
-        """Whether this process was forked and has decided nothing. It writes no files, which would outlive it."""
+        """Whether this process was forked, and has neither decided nor joined a cluster. Its files would outlive it."""
 
     def add(self, limiters: Mapping[str, Handle | Concurrency]) -> None:
         """Publishes a mapping from now on. If a name is in several mappings, the latest counts."""
@@ -129,7 +130,7 @@ class Publisher:
         if self._has_ended:
             return
         try:
-            if self._is_idle_child and not self._has_new_decisions():
+            if self._is_idle_child and not self._has_new_decisions() and not self._has_joined_cluster():
                 return
             self._is_idle_child = False
             self._write_counters()
@@ -150,6 +151,10 @@ class Publisher:
     def _has_new_decisions(self) -> bool:
         limiters = list(self._limiters.items())
         return any(limiter.stats() != self._last_published(name, limiter) for name, limiter in limiters)
+
+    def _has_joined_cluster(self) -> bool:
+        """A child's status is empty until it joins."""
+        return any(any(status) for _, status in _cluster_statuses(self._limiters))
 
     def _write_counters(self) -> None:
         for name, limiter in list(self._limiters.items()):

@@ -7,7 +7,7 @@ from pathlib import Path
 from urllib.request import urlopen
 
 import pytest
-from interpreter import run, said
+from interpreter import printed, run, said
 from prometheus_client import CollectorRegistry
 from prometheus_client.multiprocess import MultiProcessCollector
 from prometheus_client.parser import text_string_to_metric_families
@@ -260,6 +260,29 @@ def test_only_a_child_that_makes_decisions_writes_files(limiter: str, directory:
     assert "metrics cannot be written" not in done.stderr
     families = MultiProcessCollector(None, str(directory)).collect()
     assert sum(sample.value for family in families for sample in family.samples) == 4
+
+
+def test_a_child_reports_its_cluster_once_it_has_joined_and_writes_nothing_before(directory: Path) -> None:
+    program = """
+        import glob, os, ratelimit
+        from ratelimit.metrics import _multiprocess
+        from ratelimit.metrics.prometheus import register
+
+        api = ratelimit.shared("5/day", name="api", store="cluster://?listen=127.0.0.1:0")
+        register(dict(api=api))
+
+        def reported():
+            samples = [sample for family in _multiprocess.publisher.totals() for sample in family.samples]
+            return {sample.name for sample in samples if sample.labels.get("pid") == str(os.getpid())}
+
+        if os.fork() == 0:
+            print(*reported(), *glob.glob(f"{os.environ['PROMETHEUS_MULTIPROC_DIR']}/*_{os.getpid()}.db"))
+            api.ready(60)
+            print(*sorted(reported()))
+        else:
+            os.wait()
+    """
+    assert printed(program) == "\nratelimit_cluster_members ratelimit_cluster_role\n"
 
 
 def test_a_directory_that_is_set_too_late_for_prometheus_client_is_ignored(tmp_path: Path) -> None:
