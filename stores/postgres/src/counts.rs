@@ -14,7 +14,7 @@ use ratelimit_core::driver::{
 use ratelimit_core::{KeyRef, Policy, Records, WindowStep};
 use ratelimit_redis_script::key;
 use ratelimit_shared::catalog::Recorder;
-use ratelimit_shared::net::{lifetime_ms, reply_channel, send_until_ms};
+use ratelimit_shared::net::{lifetime_ms, reply_channel, send_until_ms, within};
 use ratelimit_shared::{Answer, BackendContext, OpenedBackend, StoreError, Times, deferred, now_ms};
 use std::future::ready;
 use std::io;
@@ -81,7 +81,8 @@ impl PostgresBackend {
     async fn clear(self, deadline_ms: u64) -> Result<Reply, StoreError> {
         let failure = |error: io::Error| StoreError::from(classify(&error));
         let times = Times { at_ms: None, deadline_ms, send_until_ms: u64::MAX };
-        let mut scan = Scan::start(&self.link, lifetime_ms(deadline_ms)).await.map_err(failure)?;
+        let step_ms = lifetime_ms(deadline_ms);
+        let mut scan = within(step_ms, Scan::start(&self.link, step_ms)).await.map_err(failure)?;
         while let Some((rows, _)) = scan.next_page(&self.prefix).await.map_err(failure)? {
             let keys = rows.iter().map(|row| row.bytes(0)).collect::<io::Result<Vec<_>>>().map_err(failure)?;
             let reset = |name: Vec<u8>| {

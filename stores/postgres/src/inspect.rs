@@ -7,7 +7,7 @@ use ratelimit_core::records::WrongClock;
 use ratelimit_core::{Policy, Records, Usage};
 use ratelimit_redis_script::key;
 use ratelimit_shared::catalog::Catalog;
-use ratelimit_shared::net::{Trust, within};
+use ratelimit_shared::net::{Trust, within, within_after_dns};
 use ratelimit_shared::wall_clock_ms;
 use std::io;
 use std::time::{Duration, Instant};
@@ -35,7 +35,7 @@ pub fn url_warnings(store: &Postgres) -> Vec<String> {
 
 /// Returns the catalog of one name, or of all.
 pub async fn read_catalogs(store: &Postgres, name: Option<&str>, timeout_ms: u64) -> io::Result<Vec<Catalog>> {
-    let mut scan = Scan::start(&store.link, timeout_ms).await?;
+    let mut scan = within_after_dns(timeout_ms, Scan::start(&store.link, timeout_ms)).await?;
     let read = name.map_or_else(|| CATALOG.into(), sql::read_catalog);
     let (rows, now_ms) = scan.read(&format!("{read}; SELECT {NOW_MS}")).await?;
     scan.close().await;
@@ -53,7 +53,8 @@ pub async fn list_keys(
     mut on_progress: impl FnMut(u64, Option<u64>),
 ) -> io::Result<()> {
     let records = Records::new(policies).and_then(|records| records.with_policies(view)).map_err(io::Error::other)?;
-    let (prefix, mut scan, mut count) = (key::prefix(name, policies), Scan::start(&store.link, timeout_ms).await?, 0);
+    let mut scan = within_after_dns(timeout_ms, Scan::start(&store.link, timeout_ms)).await?;
+    let (prefix, mut count) = (key::prefix(name, policies), 0);
     while let Some((rows, now_ms)) = scan.next_page(&prefix).await? {
         for row in &rows {
             let (name, mut record) = (row.bytes(0)?, row.bytes(1)?);
@@ -101,7 +102,7 @@ pub struct Facts {
 /// Connects, and collects the facts.
 pub async fn facts(store: &Postgres, timeout_ms: u64) -> io::Result<Facts> {
     let url = &store.link.url;
-    let mut connection = store.link.connect(timeout_ms).await?;
+    let mut connection = within_after_dns(timeout_ms, store.link.connect()).await?;
     let mut samples = Vec::new();
     for _ in 0..5 {
         let began = Instant::now();

@@ -9,7 +9,7 @@ use crate::url::Url;
 use crate::worker::Worker;
 use ratelimit_core::driver::{DEFAULT_DEADLINE_MS, Health};
 use ratelimit_shared::catalog::Audit;
-use ratelimit_shared::net::{StoreTask, within_after_dns};
+use ratelimit_shared::net::StoreTask;
 use ratelimit_shared::{OpenError, PerProcess};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
@@ -38,10 +38,9 @@ impl Link {
         })
     }
 
-    /// Opens a connection beside the worker's.
-    pub(crate) async fn connect(&self, timeout_ms: u64) -> io::Result<Connection> {
-        let open = connector::open(&self.url, &self.history, 0, Proof::Query, DEFAULT_DEADLINE_MS);
-        within_after_dns(timeout_ms, open).await
+    /// Opens a connection beside the worker's. It has no timeout.
+    pub(crate) async fn connect(&self) -> io::Result<Connection> {
+        connector::open(&self.url, &self.history, 0, Proof::Query, DEFAULT_DEADLINE_MS).await
     }
 
     /// Queues a call.

@@ -51,8 +51,8 @@ pub(crate) struct Worker {
     inbox: UnboundedReceiver<Call>,
     queue: VecDeque<Call>,
     connection: Option<Connection>,
-    /// Whether a login has succeeded, and no other has begun since.
-    has_connected: bool,
+    /// Whether a connection has been in use since the last login began. A failover may have moved the name meanwhile.
+    needs_fresh_addresses: bool,
     /// Whether the connection has carried a batch. If so, the server may have closed it since, which is no failure.
     is_reused: bool,
     /// Whether a connection was replaced because it stalled, and no batch has ended in time since.
@@ -82,7 +82,7 @@ impl Worker {
             inbox,
             queue: VecDeque::new(),
             connection: None,
-            has_connected: false,
+            needs_fresh_addresses: false,
             is_reused: false,
             has_stalled: false,
             abandoned: None,
@@ -163,7 +163,7 @@ impl Worker {
     /// is known to be up.
     async fn log_in(&mut self, first_server: usize, deadline_ms: u64) -> io::Result<(Connection, u64)> {
         let (context, began) = (Arc::clone(&self.context), Instant::now());
-        if mem::take(&mut self.has_connected) {
+        if mem::take(&mut self.needs_fresh_addresses) {
             for server in &context.url.servers {
                 if let Server::Tcp { address, .. } = server {
                     forget_addresses(address);
@@ -203,7 +203,7 @@ impl Worker {
     fn connected(&mut self, login: io::Result<(Connection, u64)>) {
         match login {
             Ok((connection, took_ms)) => {
-                self.has_connected = true;
+                self.needs_fresh_addresses = true;
                 (self.connection, self.is_reused, self.login_ms) = (Some(connection), false, took_ms);
                 // A login is a reply, but it must not close the breaker of a server that fails every batch.
                 if self.has_stalled || !self.context.health.is_troubled() {
@@ -335,6 +335,7 @@ impl Worker {
     }
 
     fn finish(&mut self, Ended { batch, connection, result, cleanup, took_ms, .. }: Ended) {
+        self.needs_fresh_addresses = true;
         let is_reused = mem::replace(&mut self.is_reused, true);
         let cleanup_error = cleanup.as_ref().and_then(|cleanup| cleanup.as_ref().err());
         let is_broken = connection.is_lost() || result.as_ref().err().or(cleanup_error).is_some_and(needs_reconnect);

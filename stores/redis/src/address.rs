@@ -115,6 +115,14 @@ impl Address {
         if self.hides_nodes { "(hidden)".to_owned() } else { node.to_string() }
     }
 
+    /// Returns the text of an error of a primary. It names the node if there can be several.
+    pub(crate) fn describe_error(&self, node: &Node, cause: &impl fmt::Display) -> String {
+        match self.kind {
+            Kind::Server => cause.to_string(),
+            Kind::Sentinel(_) | Kind::Cluster => format!("{node}: {cause}"),
+        }
+    }
+
     fn tcp(scheme: &str, rest: &str, fragment: &str, options: &Options) -> Result<Address, OpenError> {
         let form = match scheme {
             "redis" | "rediss" => Kind::Server,

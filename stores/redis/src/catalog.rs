@@ -9,7 +9,7 @@ use crate::call::Job;
 use crate::link::Link;
 use crate::lookup::look_up;
 use crate::scan::Scan;
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::try_join_all;
 use ratelimit_core::driver::stack_text;
 use ratelimit_redis_script::errors::UNEXPECTED_REPLY;
 use ratelimit_shared::catalog::{Catalog, Entry, MAX_ENTRIES, Recorder, Sample, clocks_agree, header, lifetime_ms};
@@ -128,7 +128,7 @@ fn record_if_due(link: &Link, recorder: &Arc<Recorder>, times: Times, now_ms: u6
 /// # Errors
 /// If the server fails or takes longer than `timeout_ms`.
 pub async fn read(redis: &Redis, name: &str, timeout_ms: u64) -> io::Result<Vec<Entry>> {
-    resolve_primaries(&redis.link, timeout_ms).await?;
+    resolve_primaries(&redis.link, slot(name), timeout_ms).await?;
     Ok(Catalog::entries_of(read_key(&redis.link, key(name), timeout_ms).await?, name))
 }
 
@@ -149,16 +149,18 @@ pub async fn list(redis: &Redis, timeout_ms: u64) -> io::Result<Vec<Catalog>> {
 }
 
 /// Waits for DNS, whose results the store's own task then reuses. A slow lookup would otherwise outlast a call's timeout.
-async fn resolve_primaries(link: &Link, timeout_ms: u64) -> io::Result<()> {
+/// Only the primary of `slot` must resolve.
+async fn resolve_primaries(link: &Link, slot: u16, timeout_ms: u64) -> io::Result<()> {
     let topology = within_after_dns(timeout_ms, look_up(link.address.clone(), link.discovery_nodes(), None)).await?;
+    let needed = topology.primaries.iter().rfind(|(first, _)| *first <= slot).map(|(_, node)| node);
     let lookups = topology.primaries.iter().map(async |(_, node)| {
-        if let Node::Tcp(host, port) = node {
-            // The call reports an error, if it needs that server.
-            let _ = resolve(host, *port).await;
+        let Node::Tcp(host, port) = node else { return Ok(()) };
+        match resolve(host, *port).await {
+            Err(error) if Some(node) == needed => Err(io::Error::other(link.address.describe_error(node, &error))),
+            _ => Ok(()),
         }
     });
-    join_all(lookups).await;
-    Ok(())
+    try_join_all(lookups).await.map(drop)
 }
 
 async fn read_key(link: &Link, key: Arc<[u8]>, timeout_ms: u64) -> io::Result<Option<Catalog>> {

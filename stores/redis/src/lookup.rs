@@ -3,7 +3,7 @@
 use crate::address::{Address, Kind, Node};
 use crate::connection::Connection;
 use ratelimit_redis_script::errors::is_exhausted;
-use ratelimit_shared::net::{first_success, lifetime_ms, within_after_dns};
+use ratelimit_shared::net::{first_success, lifetime_ms, within};
 use redis::{Value, cmd, from_redis_value_ref};
 use std::collections::HashMap;
 use std::fmt::Display;
@@ -129,7 +129,7 @@ pub(crate) async fn watch(
             let response = sentinel.query(cmd("SUBSCRIBE").arg("+promoted-slave").arg("+switch-master").take()).await;
             Ok((sentinel, response))
         });
-        if let Ok((mut sentinel, mut response)) = within_after_dns(lifetime_ms(0), subscribed).await {
+        if let Ok((mut sentinel, mut response)) = within(lifetime_ms(0), subscribed).await {
             // Also after an error, so that a user without permission to subscribe polls once a second.
             let _ = events.send(SentinelEvent::Gap);
             while let Ok(message) = response {

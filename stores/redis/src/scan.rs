@@ -19,9 +19,9 @@ pub(crate) struct Scan {
 }
 
 impl Scan {
-    /// Connects to a server. The timeout is for each step.
+    /// Connects to a server, for as long as the caller waits. The timeout is for each later step.
     pub(crate) async fn start(address: &Address, node: &Node, timeout_ms: u64) -> io::Result<Scan> {
-        let connection = within_after_dns(timeout_ms, Connection::to_server(address, node)).await?;
+        let connection = Connection::to_server(address, node).await?;
         Ok(Scan { connection, cursor: Some("0".to_owned()), timeout_ms })
     }
 
@@ -37,7 +37,8 @@ impl Scan {
             within_after_dns(timeout_ms, reject_cluster_node(address)).await?;
         }
         let nodes: BTreeSet<_> = topology.primaries.into_iter().map(|(_, node)| node).collect();
-        try_join_all(nodes.iter().map(|node| Scan::start(address, node, timeout_ms))).await
+        let start = |node| within_after_dns(timeout_ms, Scan::start(address, node, timeout_ms));
+        try_join_all(nodes.iter().map(start)).await
     }
 
     /// Returns the names that match among about `count` more keys, or `None` at the end. A name can come twice.

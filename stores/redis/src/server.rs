@@ -38,8 +38,8 @@ pub(crate) struct Server {
     pub(crate) peer: Arc<Peer>,
     pub(crate) waiting: VecDeque<RedisCall>,
     connecting: Attempts<Connection>,
-    /// Whether an attempt has succeeded, and no other has begun since.
-    has_connected: bool,
+    /// Whether a connection has been in use since the last attempt began. A failover may have moved the name meanwhile.
+    needs_fresh_addresses: bool,
     current: Option<Pipeline>,
     /// A connection that has been idle for long, and has yet to reply to its `PING`.
     unverified: Option<Pipeline>,
@@ -56,7 +56,7 @@ impl Server {
             peer,
             waiting: VecDeque::new(),
             connecting: Attempts::default(),
-            has_connected: false,
+            needs_fresh_addresses: false,
             current: None,
             unverified: None,
             retired: Vec::new(),
@@ -87,6 +87,7 @@ impl Server {
             self.connect(context, hints);
         }
         let Some(pipeline) = &mut self.current else { return };
+        self.needs_fresh_addresses = true;
         // Reading comes first, so that nothing is written to a socket that the server has closed.
         let result = pipeline.read(context, &mut hints.redirected);
         if result.is_ok() {
@@ -179,7 +180,7 @@ impl Server {
         }
         if let Some(call) = self.waiting.back().filter(|call| self.connecting.is_due(0, call.deadline_ms)) {
             hints.has_connection_fault |= self.connecting.is_running();
-            if mem::take(&mut self.has_connected)
+            if mem::take(&mut self.needs_fresh_addresses)
                 && let Node::Tcp(host, _) = &self.peer.node
             {
                 forget_addresses(host);
@@ -191,7 +192,6 @@ impl Server {
         while let Some(result) = self.connecting.poll(context) {
             match result {
                 Ok(connection) => {
-                    self.has_connected = true;
                     let pipeline = self.current.insert(Pipeline::new(self.peer.clone(), connection));
                     if let Some(mut old) = self.unverified.take() {
                         pipeline.inherit_scripts(&mut old);
@@ -234,10 +234,7 @@ impl Server {
     }
 
     fn describe(&self, cause: &io::Error) -> String {
-        match self.peer.address.kind {
-            Kind::Server => cause.to_string(),
-            Kind::Sentinel(_) | Kind::Cluster => format!("{}: {cause}", self.peer.node),
-        }
+        self.peer.address.describe_error(&self.peer.node, cause)
     }
 }
 

@@ -1,6 +1,7 @@
 //! DNS lookups that outlive the attempt that started them, so that a store also connects if DNS is slower than an attempt.
 //!
-//! An attempt takes the first result of any lookup of its host. If that result is slow, it is also kept for later attempts.
+//! An attempt waits for one lookup. If it took the first result of any, all overlapping attempts would connect at once.
+//! A slow result is also kept for later attempts.
 
 use super::dns_wait;
 use crate::{PerProcess, now_ms, spawn_thread};
@@ -17,9 +18,15 @@ const MAX_MS: u64 = 60_000;
 /// Addresses are kept for this many times as long as their lookup took, so those of a healthy DNS are hardly ever reused.
 /// An attempt may need a second name, such as the primary that a Sentinel reports, and the first must outlast that lookup.
 const KEPT_PER_LOOKUP: u64 = 4;
+/// The longest that callers join a lookup instead of starting one. The attempts of one store are further apart.
+const SHARED_MS: u64 = 400;
+/// With this many lookups in a process, most of them hang, and new ones become rare.
+const MANY_THREADS: usize = 450;
 
 /// Per process, because the threads of the lookups do not survive a fork.
 static HOSTS: PerProcess<Mutex<HashMap<String, Arc<Mutex<Lookups>>>>> = PerProcess::new();
+/// The thread of each lookup holds a reference.
+static THREADS: PerProcess<()> = PerProcess::new();
 
 type Addresses = Vec<SocketAddr>;
 
@@ -45,7 +52,7 @@ pub fn forget_addresses(host: &str) {
     lock(&HOSTS.get(Mutex::default)).remove(host);
 }
 
-/// Starts a lookup if one is due, and returns the receiver of the host's next usable result.
+/// Starts a lookup if one is due, and returns the receiver of the kept addresses, or else of the newest lookup's result.
 fn request(host: &str) -> io::Result<oneshot::Receiver<io::Result<Addresses>>> {
     let hosts = HOSTS.get(Mutex::default);
     let mut hosts = lock(&hosts);
@@ -53,13 +60,15 @@ fn request(host: &str) -> io::Result<oneshot::Receiver<io::Result<Addresses>>> {
     hosts.retain(|_, lookups| lock(lookups).is_useful(began_ms));
     let shared = hosts.entry(host.to_owned()).or_default();
     let mut lookups = lock(shared);
+    let thread = THREADS.get(|| ());
     // Also if addresses are kept, which the result then replaces.
-    if lookups.is_due(began_ms) {
+    if lookups.is_due(began_ms, Arc::strong_count(&thread)) {
         let (host, shared) = (host.to_owned(), Arc::clone(shared));
         // The thread is detached. A runtime's shutdown would wait for a lookup that hangs in its blocking pool.
         let started = spawn_thread("ratelimit-dns", move || {
             let result = (host, 0).to_socket_addrs().map(Iterator::collect);
             lock(&shared).finish(began_ms, result, now_ms());
+            drop(thread);
         });
         started.map_err(|_| io::Error::other("cannot start a background thread"))?;
         lookups.in_flight.push(began_ms);
@@ -76,7 +85,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 struct Lookups {
     /// When each of them began, in ascending order.
     in_flight: Vec<u64>,
-    waiters: Vec<oneshot::Sender<io::Result<Addresses>>>,
+    /// Each with the time at which its lookup began.
+    waiters: Vec<(u64, oneshot::Sender<io::Result<Addresses>>)>,
     kept: Addresses,
     kept_until_ms: u64,
 }
@@ -86,37 +96,41 @@ impl Lookups {
         !self.in_flight.is_empty() || now_ms < self.kept_until_ms
     }
 
-    /// Returns whether to start another lookup, because those in flight may hang or may have lost a packet. The pause
-    /// grows with the age of the oldest, so that hung threads stay few: about 60 after a year.
-    fn is_due(&self, now_ms: u64) -> bool {
+    /// Returns whether to start another lookup, because those in flight may hang or may have lost a packet. Among many
+    /// threads the pause grows with the age of the oldest, so that a year adds only about 50.
+    fn is_due(&self, now_ms: u64, threads: usize) -> bool {
         let (Some(oldest_ms), Some(newest_ms)) = (self.in_flight.first(), self.in_flight.last()) else { return true };
-        now_ms.saturating_sub(*newest_ms) > now_ms.saturating_sub(*oldest_ms) / 4
+        let mut pause_ms = now_ms.saturating_sub(*oldest_ms) / 4;
+        if threads < MANY_THREADS {
+            pause_ms = pause_ms.min(SHARED_MS);
+        }
+        now_ms.saturating_sub(*newest_ms) > pause_ms
     }
 
     fn subscribe(&mut self, now_ms: u64) -> oneshot::Receiver<io::Result<Addresses>> {
         let (sender, receiver) = oneshot::channel();
         if now_ms < self.kept_until_ms {
             let _ = sender.send(Ok(self.kept.clone()));
-        } else {
-            self.waiters.retain(|waiter| !waiter.is_closed());
-            self.waiters.push(sender);
+        } else if let Some(newest_ms) = self.in_flight.last() {
+            self.waiters.retain(|(_, waiter)| !waiter.is_closed());
+            self.waiters.push((*newest_ms, sender));
         }
         receiver
     }
 
-    /// Passes a result to the waiters, unless a lookup that began later has finished first.
+    /// Passes a result to its waiters, and keeps it unless a lookup that began later has finished first.
     fn finish(&mut self, began_ms: u64, result: io::Result<Addresses>, now_ms: u64) {
-        if !self.in_flight.contains(&began_ms) {
-            return;
-        }
-        self.in_flight.retain(|other_ms| *other_ms > began_ms);
-        for waiter in self.waiters.drain(..) {
+        for (_, waiter) in self.waiters.extract_if(.., |(lookup_ms, _)| *lookup_ms == began_ms) {
             // Fails only if the attempt has ended.
             let _ = waiter.send(match &result {
                 Ok(addresses) => Ok(addresses.clone()),
                 Err(error) => Err(io::Error::new(error.kind(), error.to_string())),
             });
         }
+        if !self.in_flight.contains(&began_ms) {
+            return;
+        }
+        self.in_flight.retain(|other_ms| *other_ms > began_ms);
         if let Ok(addresses) = result {
             self.kept = addresses;
             self.kept_until_ms = now_ms + (KEPT_PER_LOOKUP * now_ms.saturating_sub(began_ms)).min(MAX_MS);
@@ -170,16 +184,29 @@ mod tests {
     }
 
     #[test]
-    fn hung_lookups_do_not_prevent_new_ones_and_stay_few() {
+    fn a_result_reaches_only_the_attempts_that_wait_for_its_lookup() {
         let mut lookups = Lookups::default();
-        for now_ms in (0..86_400_000).step_by(1_000) {
-            if lookups.is_due(now_ms) {
+        let mut waiters = [0, 1_000, 2_000].map(|now_ms| {
+            lookups.in_flight.push(now_ms);
+            lookups.subscribe(now_ms)
+        });
+        lookups.finish(1_000, Ok(at(1)), 5_000);
+        assert_eq!(waiters.each_mut().map(|waiter| waiter.try_recv().is_ok()), [false, true, false]);
+        lookups.finish(0, Ok(at(1)), 6_000);
+        assert!(waiters[0].try_recv().is_ok());
+    }
+
+    #[test]
+    fn while_lookups_hang_each_attempt_starts_one_until_they_are_many() {
+        let mut lookups = Lookups::default();
+        for now_ms in (0..86_400_000).step_by(500) {
+            if lookups.is_due(now_ms, lookups.in_flight.len()) {
                 lookups.in_flight.push(now_ms);
             }
             drop(lookups.subscribe(now_ms));
         }
-        assert_eq!(lookups.in_flight[..3], [0, 1_000, 2_000]);
+        assert_eq!(lookups.in_flight[400], 400 * 500);
         assert!(lookups.in_flight.last() > Some(&60_000_000));
-        assert!(lookups.in_flight.len() < 50 && lookups.waiters.len() == 1);
+        assert!(lookups.in_flight.len() < 500 && lookups.waiters.len() == 1);
     }
 }
