@@ -36,13 +36,12 @@ impl Exchange {
         !(self.unsent.lock().is_empty() && self.woken.lock().is_empty())
     }
 
-    /// Polls the woken tasks, drops the expired ones, and returns the next request.
+    /// Polls the woken tasks, and returns the next request.
     pub(super) fn next_request(&self) -> Vec<String> {
         let next_woken = || self.woken.lock().pop_front();
         while let Some(task) = next_woken() {
             self.run(task);
         }
-        self.drop_expired_tasks();
         self.unsent.lock().pop_front().unwrap_or_default()
     }
 
@@ -51,14 +50,6 @@ impl Exchange {
             *to = Some(reply);
             waker.take().into_iter().for_each(Waker::wake);
         }
-    }
-
-    /// Every request and every new task leads here, so tasks need no timer.
-    fn drop_expired_tasks(&self) {
-        let has_expired = |(until_ms, _): &(u64, _)| *until_ms < clock::system().now_ms();
-        // A task is dropped outside the lock, because dropping it can spawn another.
-        let remove_oldest = || self.tasks.lock().remove_oldest(has_expired);
-        while remove_oldest().is_some() {}
     }
 
     fn run(&self, number: u64) -> Option<()> {
@@ -123,10 +114,13 @@ impl Client for Channel {
 }
 
 impl Executor for Channel {
+    /// Expired tasks are dropped when a new one is spawned, so they need no timer.
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         let Some(exchange) = self.exchange.upgrade() else { return };
-        let until_ms = clock::system().now_ms() + at_most_ms;
-        let number = exchange.tasks.lock().add((until_ms, Some(task)));
+        let now_ms = clock::system().now_ms();
+        let remove_old = || exchange.tasks.lock().remove_oldest(|(until_ms, _)| *until_ms < now_ms);
+        while remove_old().is_some() {}
+        let number = exchange.tasks.lock().add((now_ms + at_most_ms, Some(task)));
         exchange.woken.lock().push_back(number);
     }
 
