@@ -14,6 +14,8 @@ import redis_server
 from programs import Program
 
 STORES = ("folder", "redis", "postgres", "cluster")
+# Only the quota and the catalog outlive this. Among all keys, one that each worker leaves behind would hardly show.
+LONG_LIFE_MS = 600_000
 
 Sizes = dict[str, int]
 
@@ -25,9 +27,12 @@ def sizes_of_directory(directory: Path) -> Sizes:
 
 def sizes_of_redis(client: redis.Redis) -> Sizes:
     info = client.info()
+    keys = set(client.scan_iter(count=1000))
+    never = -1
     return {
         "keys": client.dbsize(),
-        "KiB": sum(client.memory_usage(key, samples=0) or 0 for key in client.scan_iter(count=1000)) // 1024,
+        "long-lived keys": sum(ttl_ms == never or ttl_ms > LONG_LIFE_MS for ttl_ms in map(client.pttl, keys)),
+        "KiB": sum(client.memory_usage(key, samples=0) or 0 for key in keys) // 1024,
         "scripts": info["number_of_cached_scripts"],
         "connections": info["connected_clients"],
     }
@@ -35,8 +40,11 @@ def sizes_of_redis(client: redis.Redis) -> Sizes:
 
 def sizes_of_postgres(server: postgres.Server) -> Sizes:
     tables_and_indexes = "pg_class WHERE relnamespace = 'ratelimit'::regnamespace"
+    later_ms = f"extract(epoch FROM now()) * 1000 + {LONG_LIFE_MS}"
+    expiries = "SELECT expires_ms FROM ratelimit.records_v1 UNION ALL SELECT expires_ms FROM ratelimit.catalog_v1"
     queries = {
-        "rows": "SELECT (SELECT count(*) FROM ratelimit.records_v1) + (SELECT count(*) FROM ratelimit.catalog_v1)",
+        "rows": f"SELECT count(*) FROM ({expiries}) AS expiries",
+        "long-lived rows": f"SELECT count(*) FROM ({expiries}) AS expiries WHERE expires_ms > {later_ms}",
         "KiB": f"SELECT sum(pg_table_size(oid))::bigint / 1024 FROM {tables_and_indexes}",
         "connections": "SELECT count(*) FROM pg_stat_activity WHERE client_addr IS NOT NULL",
     }
