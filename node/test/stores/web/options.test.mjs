@@ -186,7 +186,7 @@ test("a limit that is made for each request warns, and equal limits on many rout
   for (const app of Array.from({ length: 20 }, make)) await app.ask();
   expectWarnings();
   for (let request = 0; request < 20; request++) await make().ask();
-  expectWarnings(/^limiter_per_request: "fixed 7\/day"/);
+  expectWarnings(/^limiter_per_request: the limiter "fixed 7\/day"/);
 });
 
 test("a plan function that always returns another limit warns", async () => {
