@@ -25,7 +25,7 @@ pub(crate) struct Scan {
 }
 
 impl Scan {
-    /// Connects, for as long as the caller waits. The timeout is for each later step.
+    /// Connects without a timeout. `timeout_ms` is for each later step.
     pub(crate) async fn start(link: &Link, timeout_ms: u64) -> io::Result<Scan> {
         let connection = link.connect().await?;
         Ok(Scan { connection, url: Arc::clone(&link.url), timeout_ms, last_key: Vec::new() })

@@ -149,7 +149,8 @@ pub async fn list(redis: &Redis, timeout_ms: u64) -> io::Result<Vec<Catalog>> {
 }
 
 /// Waits for DNS, whose results the store's own task then reuses. A slow lookup would otherwise outlast a call's timeout.
-/// Only the primary of `slot` must resolve.
+///
+/// It waits for every primary, because the key that is read next may be on any. Only that of `slot` must resolve.
 async fn resolve_primaries(link: &Link, slot: u16, timeout_ms: u64) -> io::Result<()> {
     let topology = within_after_dns(timeout_ms, look_up(link.address.clone(), link.discovery_nodes(), None)).await?;
     let needed = topology.primaries.iter().rfind(|(first, _)| *first <= slot).map(|(_, node)| node);

@@ -19,7 +19,7 @@ pub(crate) struct Scan {
 }
 
 impl Scan {
-    /// Connects to a server, for as long as the caller waits. The timeout is for each later step.
+    /// Connects to a server without a timeout. `timeout_ms` is for each later step.
     pub(crate) async fn start(address: &Address, node: &Node, timeout_ms: u64) -> io::Result<Scan> {
         let connection = Connection::to_server(address, node).await?;
         Ok(Scan { connection, cursor: Some("0".to_owned()), timeout_ms })

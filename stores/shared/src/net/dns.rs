@@ -61,7 +61,7 @@ fn request(host: &str) -> io::Result<oneshot::Receiver<io::Result<Addresses>>> {
     let shared = hosts.entry(host.to_owned()).or_default();
     let mut lookups = lock(shared);
     let thread = THREADS.get(|| ());
-    // Also if addresses are kept, which the result then replaces.
+    // A lookup also starts while addresses are kept, so that its result replaces them.
     if lookups.is_due(began_ms, Arc::strong_count(&thread)) {
         let (host, shared) = (host.to_owned(), Arc::clone(shared));
         // The thread is detached. A runtime's shutdown would wait for a lookup that hangs in its blocking pool.
@@ -96,8 +96,8 @@ impl Lookups {
         !self.in_flight.is_empty() || now_ms < self.kept_until_ms
     }
 
-    /// Returns whether to start another lookup, because those in flight may hang or may have lost a packet. Among many
-    /// threads the pause grows with the age of the oldest, so that a year adds only about 50.
+    /// Returns whether to start another lookup, because those in flight may hang or may have lost a packet. From
+    /// `MANY_THREADS` on, the pause grows with the age of the oldest, so that a year adds only about 50 threads per host.
     fn is_due(&self, now_ms: u64, threads: usize) -> bool {
         let (Some(oldest_ms), Some(newest_ms)) = (self.in_flight.first(), self.in_flight.last()) else { return true };
         let mut pause_ms = now_ms.saturating_sub(*oldest_ms) / 4;
@@ -118,7 +118,7 @@ impl Lookups {
         receiver
     }
 
-    /// Passes a result to its waiters, and keeps it unless a lookup that began later has finished first.
+    /// Passes a result to its waiters, and keeps its addresses unless a lookup that began later has succeeded first.
     fn finish(&mut self, began_ms: u64, result: io::Result<Addresses>, now_ms: u64) {
         for (_, waiter) in self.waiters.extract_if(.., |(lookup_ms, _)| *lookup_ms == began_ms) {
             // Fails only if the attempt has ended.
@@ -130,11 +130,14 @@ impl Lookups {
         if !self.in_flight.contains(&began_ms) {
             return;
         }
+        let Ok(addresses) = result else {
+            // An older lookup may still succeed.
+            self.in_flight.retain(|other_ms| *other_ms != began_ms);
+            return;
+        };
         self.in_flight.retain(|other_ms| *other_ms > began_ms);
-        if let Ok(addresses) = result {
-            self.kept = addresses;
-            self.kept_until_ms = now_ms + (KEPT_PER_LOOKUP * now_ms.saturating_sub(began_ms)).min(MAX_MS);
-        }
+        self.kept = addresses;
+        self.kept_until_ms = now_ms + (KEPT_PER_LOOKUP * now_ms.saturating_sub(began_ms)).min(MAX_MS);
     }
 }
 
@@ -181,6 +184,14 @@ mod tests {
         lookups.finish(0, Err(io::Error::other("no such name")), 20_000);
         assert_eq!(waiter.try_recv().expect("it has a result").expect_err("it has failed").to_string(), "no such name");
         assert!(!lookups.is_useful(20_000));
+    }
+
+    #[test]
+    fn a_quick_error_does_not_discard_an_older_lookup() {
+        let mut lookups = begun(&[0, 1_000]);
+        lookups.finish(1_000, Err(io::Error::other("try again")), 1_001);
+        lookups.finish(0, Ok(at(1)), 11_000);
+        assert_eq!(kept(&mut lookups, 11_000), Some(at(1)));
     }
 
     #[test]

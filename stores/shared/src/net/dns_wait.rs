@@ -1,6 +1,6 @@
 //! A timeout that does not count the wait for DNS, for work that has no next attempt to use a slow lookup.
 //!
-//! It can take a minute, so a limiter's calls must use [`within`](super::within) instead, or around it.
+//! It can take a minute, so a limiter's calls must use [`within`](super::within) instead, or wrap this one in it.
 
 use super::attempts::timeout_error;
 use std::io;
