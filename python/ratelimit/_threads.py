@@ -115,11 +115,17 @@ class Threads:
 
 def close_django_connections() -> None:
     """Closes those of this thread. They are in reference cycles, so they would outlive it until they are collected."""
-    # Django may be half imported, or a connection broken.
+    connections = []
+    # Django may be half imported.
     with suppress(Exception):
-        # `close_all` would load the settings.
+        # Listing the connections would load the settings.
         if "django.db" in sys.modules and sys.modules["django.conf"].settings.configured:
-            sys.modules["django.db"].connections.close_all()
+            connections = sys.modules["django.db"].connections.all(initialized_only=True)
+    for connection in connections:
+        # A shared one belongs to another thread, as in a test's transaction.
+        with suppress(Exception):
+            if not connection.allow_thread_sharing:
+                connection.close()
 
 
 @atexit.register

@@ -65,7 +65,7 @@ class Publisher:
         self._lock = allocate_lock()
         self._has_started = self._has_failed = self._has_ended = False
         self._is_idle_child = False
-        """Whether this process was forked, and has neither decided nor joined a cluster. Its files would outlive it."""
+        """Whether this process was forked, and has neither decided nor joined a cluster. It then writes no files."""
 
     def add(self, limiters: Mapping[str, Handle | Concurrency]) -> None:
         """Publishes a mapping from now on. If a name is in several mappings, the latest counts."""

@@ -235,8 +235,10 @@ def test_idle_threads_end_until_32_are_left_and_those_of_a_swap_store_stay(redis
     assert said(TENANTS + program).split() == ["32", "True", "False"]
 
 
-@pytest.mark.parametrize("is_idle", [True, False], ids=["idle", "replaced after errors"])
-def test_a_thread_that_ends_closes_its_django_connection(is_idle: bool, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("is_idle", "is_shared"), [(True, False), (False, False), (True, True)], ids=["idle", "after errors", "shared"]
+)
+def test_a_thread_that_ends_closes_its_own_django_connection(is_idle: bool, is_shared: bool, tmp_path: Path) -> None:
     program = f"""
         import django
         from django.conf import settings
@@ -244,8 +246,12 @@ def test_a_thread_that_ends_closes_its_django_connection(is_idle: bool, tmp_path
         settings.configure(DATABASES=dict(default=dict(ENGINE="django.db.backends.sqlite3", NAME=r"{tmp_path}/db")))
         django.setup()
         used = {{}}
+        of_main_thread = connections["default"]
+        of_main_thread.inc_thread_sharing()
 
         def job():
+            if {is_shared}:
+                connections["default"] = of_main_thread
             used[threading.current_thread()] = connections["default"]
             connections["default"].cursor().execute("SELECT 1" if {is_idle} else "no statement")
 
@@ -259,9 +265,9 @@ def test_a_thread_that_ends_closes_its_django_connection(is_idle: bool, tmp_path
             time.sleep(0.005)
         thread, connection = used.popitem()
         thread.join()
-        print(connection.connection)
+        print("open" if connection.connection else "closed")
     """
-    assert said(TENANTS + program) == "None\n"
+    assert said(TENANTS + program) == ("open\n" if is_shared else "closed\n")
 
 
 def test_a_thread_that_ends_does_not_load_djangos_settings() -> None:
