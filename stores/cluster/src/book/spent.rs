@@ -22,7 +22,8 @@ use ratelimit_core::records::MAX_AHEAD_MS;
 
 /// What a sweep needs to know about the processes.
 pub(crate) trait Membership {
-    /// Returns whether a process is down and not expected back. It is false for the process that sweeps.
+    /// Returns whether a process has left, has certainly exited, or was lost long ago. It is false for the process that
+    /// sweeps.
     fn is_gone(&self, id: NodeId) -> bool;
 
     /// Returns for how long a share has to be spent before it is dropped, in case the sweeping process is mistaken.

@@ -9,7 +9,7 @@ use crate::net::connection::{Connection, Incoming, lock};
 use crate::net::frame::{Frame, Link, Member};
 use crate::net::introduction::{Introduced, Introduction};
 use crate::net::roster::{Listener, View};
-use crate::net::state::{Attached, State, ended_at};
+use crate::net::state::{Attached, State};
 use crate::net::tls::Role;
 use crate::node::{CallId, Input, NodeId, Now};
 use ratelimit_core::driver::Health;
@@ -68,12 +68,12 @@ pub(crate) struct Search {
 }
 
 impl Hub {
-    pub(crate) fn new(id: NodeId, cluster: &str, max_identities: u64, health: Arc<Health>) -> Hub {
+    pub(crate) fn new(id: NodeId, cluster: &str, is_local: bool, max_identities: u64, health: Arc<Health>) -> Hub {
         let (search, freed, earlier) = (Notify::new(), Notify::new(), Notify::new());
         Hub {
             id,
             process: process_id(),
-            state: Mutex::new(State::new(id, cluster, max_identities, health)),
+            state: Mutex::new(State::new(id, cluster, is_local, max_identities, health)),
             search,
             freed,
             earlier,
@@ -267,7 +267,7 @@ impl Hub {
             let Some(id) = before.filter(|id| *id != self.id && !state.routes.is_connected(*id)) else { return };
             let is_lost = (refused || answered.is_some()) && state.routes.bridges(id).next().is_none();
             if is_lost {
-                state.step(ended_at(id, address), now);
+                state.step(state.ended_at(id, address), now);
                 let events = state.members.lost(id, now.mono_ms);
                 state.events(events, now);
             }

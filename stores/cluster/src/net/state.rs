@@ -23,6 +23,8 @@ const PING_TIMEOUT_MS: u64 = 900;
 /// All mutable state of a process. The hub's lock guards it.
 pub(super) struct State {
     pub(super) id: NodeId,
+    /// Whether this process is set up for one machine. Otherwise a loopback address may be a tunnel's or a sidecar's.
+    is_local: bool,
     pub(super) node: Node,
     pub(super) members: Members,
     pub(super) routes: Routes,
@@ -58,10 +60,11 @@ pub(super) struct Attached {
 }
 
 impl State {
-    pub(super) fn new(id: NodeId, cluster: &str, max_identities: u64, health: Arc<Health>) -> State {
+    pub(super) fn new(id: NodeId, cluster: &str, is_local: bool, max_identities: u64, health: Arc<Health>) -> State {
         let mut clock = Clock::start();
         State {
             id,
+            is_local,
             node: Node::new(id, max_identities, clock.read().0).in_cluster(cluster),
             members: Members::new(id),
             routes: Routes::new(id),
@@ -154,7 +157,7 @@ impl State {
         if let Some(before) =
             self.targets.at(address).filter(|before| *before < id && !self.routes.is_connected(*before))
         {
-            self.step(ended_at(before, address), now);
+            self.step(self.ended_at(before, address), now);
         }
         self.targets.learn(id, address, now.mono_ms);
     }
@@ -280,9 +283,13 @@ impl State {
             }
         }
     }
-}
 
-/// Returns the input for a process that no longer listens at its address.
-pub(super) fn ended_at(id: NodeId, address: SocketAddr) -> Input {
-    if address.ip().to_canonical().is_loopback() { Input::EndedLocally(id) } else { Input::Ended(id) }
+    /// Returns the input for a process that no longer listens at its address.
+    pub(super) fn ended_at(&self, id: NodeId, address: SocketAddr) -> Input {
+        if self.is_local && address.ip().to_canonical().is_loopback() {
+            Input::EndedLocally(id)
+        } else {
+            Input::Ended(id)
+        }
+    }
 }

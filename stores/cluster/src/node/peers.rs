@@ -72,11 +72,12 @@ impl Peer {
         self.lost_at_ms.is_some_and(|lost_at_ms| now_ms - lost_at_ms < DEGRADED_MS)
     }
 
+    /// Calls may wait for such a process, so a likely exit is enough to rule it out.
     fn may_return(&self, now_ms: u64) -> bool {
         self.is_lost(now_ms) && self.exit == Exit::Unknown
     }
 
-    /// Unlike `may_return`, it does not trust a likely exit.
+    /// Only a certain exit rules this out, because a wrong guess would drop shares that still count.
     fn may_be_running(&self, now_ms: u64) -> bool {
         self.is_lost(now_ms) && self.exit != Exit::Certain
     }

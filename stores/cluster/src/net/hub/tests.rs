@@ -1,4 +1,4 @@
-use super::{Arc, Hub, Input, NodeId, SocketAddr, ended_at, lock};
+use super::{Arc, Hub, Input, NodeId, SocketAddr, State, lock};
 use ratelimit_core::ManualClock;
 
 impl Hub {
@@ -10,7 +10,7 @@ impl Hub {
 }
 
 fn joining() -> (Hub, ManualClock, SocketAddr) {
-    let hub = Hub::new(NodeId { started_ms: 1, random: 1 }, "test", 1, Arc::default());
+    let hub = Hub::new(NodeId { started_ms: 1, random: 1 }, "test", true, 1, Arc::default());
     let (clock, address) = (hub.use_manual_clock(), "127.0.0.1:1".parse().unwrap());
     hub.configure(&[address]);
     (hub, clock, address)
@@ -63,12 +63,16 @@ fn a_leaving_process_awaits_no_lookup() {
 }
 
 #[test]
-fn only_a_loopback_port_proves_an_exit() {
+fn only_a_loopback_port_in_a_local_cluster_proves_an_exit() {
     let id = NodeId { started_ms: 1, random: 1 };
-    for (address, is_proof) in
-        [("127.0.0.1:1", true), ("[::1]:1", true), ("[::ffff:127.0.0.1]:1", true), ("192.0.2.1:1", false)]
-    {
-        let input = ended_at(id, address.parse().unwrap());
+    for (is_local, address, is_proof) in [
+        (true, "127.0.0.1:1", true),
+        (true, "[::1]:1", true),
+        (true, "[::ffff:127.0.0.1]:1", true),
+        (true, "192.0.2.1:1", false),
+        (false, "127.0.0.6:1", false),
+    ] {
+        let input = State::new(id, "test", is_local, 1, Arc::default()).ended_at(id, address.parse().unwrap());
         assert_eq!(matches!(input, Input::EndedLocally(_)), is_proof, "{address}");
     }
 }

@@ -39,7 +39,7 @@ impl Network {
     async fn join(&self, addresses: &[&str]) -> Arc<Service> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let id = NodeId { started_ms: self.clocks.borrow().len() as u64, random: 0 };
-        let hub = Arc::new(Hub::new(id, "test", 10, Arc::default()));
+        let hub = Arc::new(Hub::new(id, "test", true, 10, Arc::default()));
         self.clocks.borrow_mut().push(hub.use_manual_clock());
         let settings = Settings {
             cluster: "test".into(),
