@@ -40,7 +40,8 @@ impl Joined {
         let runtime = runtime.map_or_else(ratelimit_shared::runtime, Ok).map_err(failed)?;
         let (listener, taken) = bind(listen, &runtime).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
-        let is_local = address.ip().to_canonical().is_loopback() && announce.is_none();
+        // Without TLS or `insecure`, a process neither listens nor dials beyond loopback.
+        let is_local = tls.is_none() && !config.insecure && announce.is_none();
         let hub = Arc::new(Hub::new(new_id().map_err(failed)?, &config.name, is_local, config.max_identities, health));
         let settings = Settings {
             cluster: config.name.clone(),
