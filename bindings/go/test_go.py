@@ -119,6 +119,8 @@ class GoModule(unittest.TestCase):
         tests = (module / "testdata/routers").rename(module / "routers")
         # With -trimpath, the build cache does not depend on the temporary directory.
         more = {"GO111MODULE": "off", "GOFLAGS": "-trimpath", "GOPATH": f"{gopath}{os.pathsep}{DEBIAN_GOPATH}"}
+        # Nor does it depend on pkg-config's output, so without this it would link the library of another checkout.
+        more["CGO_LDFLAGS"] = f"-L{PREFIX}/lib"
         print(run("go", "test", "-count=1", cwd=tests, **more))
 
     def test_a_program_uses_the_module_in_a_folder(self) -> None:
