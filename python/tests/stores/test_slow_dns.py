@@ -4,7 +4,6 @@ import asyncio
 import os
 import platform
 import shutil
-import signal
 import socket
 import subprocess
 import sys
@@ -14,6 +13,7 @@ from contextlib import contextmanager
 
 import pytest
 from conftest import PATIENCE_S, eventually
+from disturb import stopped
 from interpreter import NO_FORK_WARNING
 from redis import Redis as Client
 
@@ -144,10 +144,7 @@ def test_a_reconnect_does_not_reuse_the_result_of_a_slow_lookup(network, server)
         network.start("-c", SERVICE + program, named(server)) as process,
     ):
         process.stdout.readline()
-        network.resolve_to("127.0.0.2", 1_000)
-        disconnect_clients(server)
-        successor.settimeout(PATIENCE_S)
-        successor.accept()[0].close()
+        expect_failover(network, server, successor)
 
 
 def test_a_reconnect_does_not_reuse_the_lookup_of_a_replacement_that_was_not_needed(network, server):
@@ -172,15 +169,12 @@ def test_a_reconnect_does_not_reuse_the_lookup_of_a_replacement_that_was_not_nee
     ):
         process.stdout.readline()
         network.resolve_to("127.0.0.1", 1_000)
-        with stopped(server):
+        with stopped(server.process.pid):
             network.lookups.unlink()
             print(file=process.stdin, flush=True)
             asyncio.run(eventually(network.lookups.exists))
         process.stdout.readline()
-        network.resolve_to("127.0.0.2", 1_000)
-        disconnect_clients(server)
-        successor.settimeout(PATIENCE_S)
-        successor.accept()[0].close()
+        expect_failover(network, server, successor)
 
 
 def test_clear_does_not_wait_for_dns(network, server):
@@ -197,17 +191,12 @@ def test_key_show_reports_a_failed_lookup_without_waiting_for_another(network, r
     assert network.lookups.read_text() == "store.test"
 
 
-@contextmanager
-def stopped(server):
-    if server.url.startswith("redis"):
-        with server.stopped():
-            yield
-        return
-    server.send_signal(signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        server.send_signal(signal.SIGCONT)
+def expect_failover(network, server, successor):
+    """Moves the name to the successor, and waits until the service has reconnected there."""
+    network.resolve_to("127.0.0.2", 1_000)
+    disconnect_clients(server)
+    successor.settimeout(PATIENCE_S)
+    successor.accept()[0].close()
 
 
 def disconnect_clients(server):
