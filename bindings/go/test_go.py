@@ -119,7 +119,7 @@ class GoModule(unittest.TestCase):
         tests = (module / "testdata/routers").rename(module / "routers")
         # With -trimpath, the build cache does not depend on the temporary directory.
         more = {"GO111MODULE": "off", "GOFLAGS": "-trimpath", "GOPATH": f"{gopath}{os.pathsep}{DEBIAN_GOPATH}"}
-        # Nor does it depend on pkg-config's output, so without this it would link the library of another checkout.
+        # The cache key omits pkg-config's output, so without this flag Go may link another checkout's library.
         more["CGO_LDFLAGS"] = f"-L{PREFIX}/lib"
         print(run("go", "test", "-count=1", cwd=tests, **more))
 

@@ -98,7 +98,7 @@ def maven(*arguments: str, cwd: Path = HERE) -> str:
 
 
 def programs(page: str) -> dict[str, str]:
-    """Returns the programs in Java blocks. The other blocks are one program, which only compiles those for a server."""
+    """Returns each block with a `main`, and one program from the rest. Its web blocks are compiled but not run."""
     blocks = FENCE.findall(page)
     whole = {re.findall(r"class (\w+)", block)[0]: block for block in blocks if "void main(" in block}
     servlets = [block for block in blocks if "extends HttpServlet" in block]

@@ -114,7 +114,7 @@ class Threads:
 
 
 def close_django_connections() -> None:
-    """Closes those of this thread. They are in reference cycles, so they would outlive it until they are collected."""
+    """Closes this thread's Django connections. Reference cycles would keep them open until garbage collection."""
     connections = []
     # Django may be half imported.
     with suppress(Exception):
@@ -122,8 +122,8 @@ def close_django_connections() -> None:
         if "django.db" in sys.modules and sys.modules["django.conf"].settings.configured:
             connections = sys.modules["django.db"].connections.all(initialized_only=True)
     for connection in connections:
-        # A shared one belongs to another thread, as in a test's transaction.
         with suppress(Exception):
+            # A shared connection belongs to another thread, as in a test's transaction.
             if not connection.allow_thread_sharing:
                 connection.close()
 

@@ -35,7 +35,7 @@ pub(super) fn describe(error: &Error, has_secret: bool) -> Option<String> {
                 AlertDescription::BadCertificate | AlertDescription::CertificateUnknown => "is invalid",
                 _ => return None,
             };
-            // The rejected certificate is a temporary one, of which the user knows nothing.
+            // With a secret, this process generates its own certificate, so the user has none to correct.
             if has_secret {
                 return Some(REQUIRED.into());
             }

@@ -57,7 +57,7 @@ pub(crate) enum Input {
     Down(NodeId),
     /// A process seems to have exited: its port refuses connections, or another process holds it.
     Ended(NodeId),
-    /// The same in a cluster that is set up for one machine, where it proves the exit.
+    /// Like `Ended`, but in a single-machine cluster, where a closed port proves the exit.
     EndedLocally(NodeId),
     /// A process was found that supports the slice messages.
     KnowsSlices(NodeId),

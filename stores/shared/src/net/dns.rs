@@ -18,14 +18,15 @@ const MAX_MS: u64 = 60_000;
 /// Addresses are kept for this many times as long as their lookup took, so those of a healthy DNS are hardly ever reused.
 /// An attempt may need a second name, such as the primary that a Sentinel reports, and the first must outlast that lookup.
 const KEPT_PER_LOOKUP: u64 = 4;
-/// The longest that callers join a lookup instead of starting one. The attempts of one store are further apart.
+/// For at most this long, callers share a lookup in flight. A store's connection attempts are further apart, so each
+/// starts its own.
 const SHARED_MS: u64 = 400;
-/// With this many lookups in a process, most of them hang, and new ones become rare.
+/// Once a process has this many lookup threads, new lookups back off, because most of those threads must be hung.
 const MANY_THREADS: usize = 450;
 
 /// Per process, because the threads of the lookups do not survive a fork.
 static HOSTS: PerProcess<Mutex<HashMap<String, Arc<Mutex<Lookups>>>>> = PerProcess::new();
-/// The thread of each lookup holds a reference.
+/// Counts the lookup threads: each holds one reference to this `Arc`.
 static THREADS: PerProcess<()> = PerProcess::new();
 
 type Addresses = Vec<SocketAddr>;
