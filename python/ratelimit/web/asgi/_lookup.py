@@ -26,6 +26,8 @@ class Lookup:
         self._wrapped = wrapped
         self._entered = [router_of(top)]
         """The routers that the lookup has reached."""
+        self._has_stopped_at_mount = False
+        """Whether the lookup has ended at a mount whose routes it cannot see."""
 
     def find(self) -> Route:
         # Ignore what routing has already written to the scope.
@@ -35,7 +37,7 @@ class Lookup:
             root_path = root_path_in(self._top, root_path)
         route = self._route_from(self._top, root_path)
         is_mounted = "router" in self._scope
-        own = router_in(layers(self._wrapped)) if is_mounted else None
+        own = self._own_app() if is_mounted else None
         if own is None or self._has_entered(own):
             return route
         # A wrapper has rewritten the path, so routing it again has led to a route that will not get the request.
@@ -71,6 +73,7 @@ class Lookup:
             # `@exempt` on a wrapper removes the limits outside it, not those of the application inside.
             unexempt = [app for app in mounts if getattr(app, "__dict__", {}).get(MARK) is not True]
             return self._enter(hidden, route, inner_scope, path, unexempt)
+        self._has_stopped_at_mount = is_mount
         return describe(route, path, scope.get("method", "GET"), mounts)
 
     def _enter(self, app: Starlette | Router, mount: Any, scope: Scope, prefix: str, mounts: list[Any]) -> Route:
@@ -79,6 +82,18 @@ class Lookup:
         if not app.routes:
             return describe(mount, prefix, scope.get("method", "GET"), mounts)
         return self._route_in(app, {**scope, "root_path": root_path_in(app, scope["root_path"])}, prefix, mounts)
+
+    def _own_app(self) -> Starlette | Router | None:
+        """Returns the application or router that the lookup must enter to find the request's route, if it is known."""
+        if wrapped := router_in(layers(self._wrapped)):
+            return wrapped
+        # Only a mount sets this key. Without one, a middleware may have bypassed the application's router.
+        if "app_root_path" not in self._scope:
+            return None
+        # `_hidden_app` has found that further mounts make the application's root path unknown.
+        if self._has_stopped_at_mount:
+            return None
+        return router_in([self._scope.get("app")])
 
     def _hidden_app(self, mount_root_path: str) -> Starlette | Router | None:
         """Returns the limit's own application if a mount's wrapper, such as a function, hides it."""
@@ -91,7 +106,7 @@ class Lookup:
         return None if self._has_entered(app) else app
 
     def _has_entered(self, app: Starlette | Router) -> bool:
-        # Routers with the same routes are equal.
+        # Compare by identity, because routers with the same routes are equal.
         return any(router is router_of(app) for router in self._entered)
 
 

@@ -31,7 +31,9 @@ def match_among(routes: Sequence[Any], scope: Scope) -> tuple[Match, Any, Scope]
                 get_route = route, child_scope
     if get_route:
         return Match.FULL, *get_route
-    return Match.PARTIAL if is_partial else Match.NONE, None, {}
+    if is_partial:
+        return Match.PARTIAL, None, {}
+    return Match.NONE, None, {}
 
 
 def candidates(routes: Sequence[Any], scope: Scope) -> Iterator[Any]:

@@ -5,7 +5,7 @@ from fastapi import APIRouter, FastAPI, Response
 from interfaces import call, passed
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
-from starlette.routing import Route
+from starlette.routing import Route, Router
 
 from ratelimit import Limiter
 from ratelimit.web import RateLimit, RateLimitMiddleware, exempt
@@ -140,13 +140,22 @@ def test_an_application_behind_a_wrapper_can_have_mounts_of_its_own(place, wrap)
     assert [passed(site, "/api/files/a"), passed(site, "/api/files/b"), passed(site, "/api/a")] == [2, 0, 2]
 
 
-@pytest.mark.parametrize("place", ["middleware", "around"])
-def test_a_wrapper_that_strips_its_prefix_does_not_lead_to_an_outer_route(place):
+@pytest.mark.parametrize("has_outer_route", [True, False])
+@pytest.mark.parametrize("place", ["middleware", "around", "dependency"])
+def test_a_limit_finds_its_routes_behind_a_wrapper_that_strips_its_prefix(place, has_outer_route):
     api = create_api(place)
 
     async def without_prefix(scope, receive, send):
         await api({**scope, "path": scope["path"].removeprefix("/api"), "root_path": ""}, receive, send)
 
     site = mounted("/api", without_prefix)
-    site.get("/{page:path}")(exempt(lambda: ""))
+    if has_outer_route:
+        site.get("/{page:path}")(exempt(lambda: ""))
     assert counts(site, "/api") == [2, 2, ALL]
+
+
+def test_a_router_that_a_middleware_calls_is_not_mistaken_for_its_application():
+    own = [Middleware(RateLimitMiddleware, limit=per_route())]
+    router = Router([Route(url, lambda _: Response(), middleware=own) for url in ("/a", "/b")])
+    site = Starlette(middleware=[Middleware(lambda app: router)])
+    assert [passed(site, "/a"), passed(site, "/b")] == [2, 2]
