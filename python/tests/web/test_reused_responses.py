@@ -182,3 +182,21 @@ def test_a_constant_denial_of_django_keeps_no_cookie_and_no_callback():
         *_, last = [call(site, peer=f"192.0.2.{client}") for client in (1, 2, 3)]
     cookies = [value.strip().partition("=")[0] for name, value in last.headers if name == "set-cookie"]
     assert (last.status, cookies, rendered) == (429, ["denied", "client-3"], ["192.0.2.2", "192.0.2.3"])
+
+
+def test_a_constant_denial_of_django_keeps_no_template_context():
+    denied = SimpleTemplateResponse("429.html", {"title": "Slow down"}, status=429)
+    limited = RateLimit("1/day", key=lambda: "all", on_denied=lambda *_: denied).django(lambda _: HttpResponse())
+
+    def view(request):
+        response = limited(request)
+        if isinstance(response, SimpleTemplateResponse):
+            contexts.append(dict(response.context_data))
+            response.context_data["user"] = by_ip(request)
+        return response
+
+    contexts = []
+    with django_site("wsgi", [path("", view)]) as site:
+        for client in (1, 2, 3):
+            call(site, peer=f"192.0.2.{client}")
+    assert contexts == [{"title": "Slow down"}] * 2

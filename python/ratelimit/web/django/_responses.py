@@ -35,11 +35,12 @@ def response_of(denial: Denial) -> Any:
 
 
 def copy_for_denial(response: Any) -> Any:
-    """Copies a response that `on_denied` may reuse, so that one client's headers and cookies never reach another."""
+    """Copies a response that `on_denied` may reuse, so that what is added for one client never reaches another."""
     copied = copy_of(response, ResponseHeaders(response.headers))
     copied.cookies = copy.deepcopy(response.cookies)
     if hasattr(response, "_post_render_callbacks"):
         copied._post_render_callbacks = list(response._post_render_callbacks)
+        copied.context_data = copy.copy(response.context_data)
     return copied
 
 
