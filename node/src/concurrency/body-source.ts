@@ -7,10 +7,10 @@ import { backgroundTimer, ignore, real } from "./lease.js";
 const CANCEL_MS = 2000;
 /** A finished body has its next chunk within so many turns of the event loop. A `Blob` of Node.js 24 needs one. */
 const MAX_IDLE_TURNS = 4;
-/** Runtimes split a finished body into chunks: the parts of a `Blob` or a form, and 4 KiB of a string in workerd. */
-const MAX_RUNTIME_CHUNKS = 4096;
-/** The application's own source may compute each chunk, as for an export, which would block the event loop. */
-const MAX_OWN_CHUNKS = 16;
+/** A source may compute each chunk, as for an export, so reading more would block the event loop. */
+const MAX_READY_CHUNKS = 16;
+/** workerd splits even a string into chunks of 4 KiB. */
+const MAX_READY_CHUNKS_IN_WORKERD = 4096;
 const MAX_READY_BYTES = 2 ** 24;
 
 const CANCELLED = "a concurrency limit has cancelled this streaming body, after a HEAD request or a disconnect";
@@ -20,8 +20,6 @@ export class BodySource {
   /** Resolves when `abandon` is called. */
   readonly abandoned: Promise<void>;
   readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
-  /** A source that has more chunks ready counts as streaming. */
-  readonly #maxReadyChunks: number;
   /** The reads that `abandon` has started, and that `read` has yet to return. */
   readonly #readAhead: Promise<ReadableStreamReadResult<Uint8Array>>[] = [];
   #onAbandon = ignore;
@@ -33,7 +31,6 @@ export class BodySource {
     this.abandoned = new Promise((resolve) => {
       this.#onAbandon = resolve;
     });
-    this.#maxReadyChunks = runtime === "workerd" || isByteStream(body) ? MAX_RUNTIME_CHUNKS : MAX_OWN_CHUNKS;
     this.#reader = body.getReader();
     this.#reader.closed.catch(onError);
   }
@@ -85,6 +82,7 @@ export class BodySource {
     }
 
     const idle = untilIdle();
+    const maxChunks = runtime === "workerd" ? MAX_READY_CHUNKS_IN_WORKERD : MAX_READY_CHUNKS;
     let bytes = 0;
     try {
       for (let chunks = 0; ; chunks++) {
@@ -94,23 +92,13 @@ export class BodySource {
         if (result === undefined) return false;
         if (result.done) return true;
         // Checked before this chunk counts, because a string of any size can be one chunk.
-        if (chunks >= this.#maxReadyChunks || bytes >= MAX_READY_BYTES) return false;
+        if (chunks >= maxChunks || bytes >= MAX_READY_BYTES) return false;
         bytes += result.value.byteLength;
         turnsLeft = MAX_IDLE_TURNS;
       }
     } finally {
       turnsLeft = 0;
     }
-  }
-}
-
-/** Returns whether a stream supports BYOB readers, as the Fetch standard requires of the bodies that a runtime creates. */
-function isByteStream(stream: ReadableStream): boolean {
-  try {
-    stream.getReader({ mode: "byob" }).releaseLock();
-    return true;
-  } catch {
-    return false;
   }
 }
 

@@ -56,7 +56,7 @@ for (const style of Object.keys(STYLES)) {
         ["report", "report"],
         [LARGE, LARGE],
         [bytes("report"), "report"],
-        [new Blob(Array(100).fill("row")), "row".repeat(100)],
+        [new Blob(["re", "port"]), "report"],
         [ReadableStream.from(["re", "po", "rt"].map(bytes)), "report"],
         [likeRecentBlob(), "report"],
       ]) {
@@ -80,6 +80,16 @@ for (const style of Object.keys(STYLES)) {
       }
       // Each chunk may be a row that is expensive to compute.
       assert.ok(endless.pull.mock.callCount() <= 20, `${endless.pull.mock.callCount()} chunks were computed`);
+    });
+
+    test(`${style}: after ${event}, a generator computes only a few rows`, async () => {
+      let computed = 0;
+      async function* rows() {
+        for (; ; computed++) yield bytes("row");
+      }
+      const { inFlight } = await respond(style, event, rows());
+      assert.ok(computed <= 20, `${computed} rows were computed`);
+      assert.equal(inFlight, 0);
     });
   }
 }
