@@ -43,12 +43,15 @@ class Server:
 
     def __init__(self, directory: Path, port: int) -> None:
         self.directory, self.data, self.port = directory, directory / "data", port
-        self.url = f"postgres://{USER}:{PASSWORD}@127.0.0.1:{port}/postgres"
         self.process: subprocess.Popen[bytes] | None = None
         self.environment: dict[str, str] | None = None
         # PostgreSQL and PgBouncer refuse to run as root.
         self.owner = pwd.getpwnam("nobody") if os.geteuid() == 0 else None
         self.own(directory)
+
+    @property
+    def url(self) -> str:
+        return f"postgres://{USER}:{PASSWORD}@127.0.0.1:{self.port}/postgres"
 
     def own(self, path: Path) -> None:
         if self.owner:
@@ -106,6 +109,17 @@ class Server:
         own += ["shared_buffers=32MB", "max_wal_size=1GB", "dynamic_shared_memory_type=mmap"]
         self.process = self.spawn("postgres", "-D", self.data, *(f"--{each}" for each in [*own, *settings]))
         self.wait_for(self.process, self.port)
+
+    def start_on_free_port(self, *settings: str) -> None:
+        # Another process can take a free port before the server binds it.
+        for attempts_left in reversed(range(10)):
+            self.port = free_port()
+            try:
+                self.start(*settings)
+                return
+            except OSError as error:
+                if "already in use" not in str(error) or not attempts_left:
+                    raise
 
     def restart_with_tls(self, *settings: str) -> None:
         """Uses a self-signed certificate."""
@@ -208,12 +222,15 @@ def running(
     """Runs a new server with settings such as `max_connections=5`."""
     # The path of a socket must be short, and another user must be able to reach it.
     with tempfile.TemporaryDirectory(prefix="postgres-", dir="/tmp") as directory:
-        server = Server(Path(directory), port or free_port())
+        server = Server(Path(directory), port)
         try:
             server.create_standby(standby_of) if standby_of else server.create()
             # Set only now, so that it does not affect the template that other tests copy.
             server.environment = environment
-            server.start(*settings)
+            if port:
+                server.start(*settings)
+            else:
+                server.start_on_free_port(*settings)
             yield server
         finally:
             server.stop()
