@@ -60,10 +60,27 @@ def run_cell(options: argparse.Namespace, name: str) -> Result:
     except Exception as error:
         result = Result("failed", note=f"{name} has crashed: {error!r}", details=traceback.format_exc())
     progress = f"{name}: {result.verdict}\n"
-    if options.verbose or result.verdict == "failed":
+    if options.verbose or result.verdict != "passed":
         progress += f"\n{result.details}\n\n"
     sys.stderr.write(progress)
     return result
+
+
+def run_cells(options: argparse.Namespace, names: list[str]) -> list[Result]:
+    # Some stores need much more CPU time than others, so their cells should not run together.
+    shuffled = random.Random(0).sample(names, len(names))
+    with ProcessPoolExecutor(options.jobs) as pool:
+        runs = {name: pool.submit(run_cell, options, name) for name in shuffled}
+
+    results = []
+    for name in names:
+        result = runs[name].result()
+        # Cells whose spikes coincide can starve each other, which says nothing about the limiter.
+        if result.verdict == "starved":
+            sys.stderr.write(f"{name}: repeating it alone\n")
+            result = run_cell(options, name)
+        results.append(result)
+    return results
 
 
 def select(pattern: str) -> list[str]:
@@ -84,12 +101,7 @@ def main() -> int:
     parser.add_argument("--verbose", action="store_true", help="print each second of every cell, even if it passes")
     options = parser.parse_args()
     names = [name for selected in options.cells for name in selected] or ALL
-
-    # Some stores need much more CPU time than others, so their cells should not run together.
-    shuffled = random.Random(0).sample(names, len(names))
-    with ProcessPoolExecutor(options.jobs) as pool:
-        runs = {name: pool.submit(run_cell, options, name) for name in shuffled}
-    results = [runs[name].result() for name in names]
+    results = run_cells(options, names)
 
     print(report.HEADER, *(result.row for result in results if result.row), sep="\n")
     for result in results:
