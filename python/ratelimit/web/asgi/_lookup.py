@@ -27,7 +27,9 @@ class Lookup:
         self._entered = [router_of(top)]
         """The routers that the lookup has reached."""
         self._has_stopped_at_mount = False
-        """Whether the lookup has ended at a mount whose routes it cannot see."""
+        """Whether the lookup has ended at a mount that may hide routes."""
+        self._endpoint: Any = None
+        """The view at which the lookup has ended, if any."""
 
     def find(self) -> Route:
         # Ignore what routing has already written to the scope.
@@ -41,7 +43,12 @@ class Lookup:
         if own is None or self._has_entered(own):
             return route
         # A wrapper has rewritten the path, so routing it again has led to a route that will not get the request.
-        return self._route_from(own, root_path_in(own, self._scope.get("root_path", "")))
+        route = self._route_from(own, root_path_in(own, self._scope.get("root_path", "")))
+        # A dependency runs after routing. A mount inside its application has then changed the root path again.
+        is_dependency = self._wrapped is None
+        if is_dependency and self._endpoint is not self._scope.get("endpoint"):
+            return NO_ROUTE
+        return route
 
     def _route_from(self, app: Starlette | Router, root_path: str) -> Route:
         return self._route_in(app, {**self._scope, "root_path": root_path, "fastapi": {}}, "", [])
@@ -67,13 +74,14 @@ class Lookup:
         inner_scope = {**scope, **child_scope}
         if inner := router_in(apps):
             return self._enter(inner, route, inner_scope, path, mounts)
-        is_mount = getattr(route, "endpoint", None) is None
+        self._endpoint = getattr(route, "endpoint", None)
+        is_mount = self._endpoint is None
         if is_mount and (hidden := self._hidden_app(inner_scope["root_path"])):
             inner_scope["root_path"] = self._scope.get("root_path", "")
             # `@exempt` on a wrapper removes the limits outside it, not those of the application inside.
             unexempt = [app for app in mounts if getattr(app, "__dict__", {}).get(MARK) is not True]
             return self._enter(hidden, route, inner_scope, path, unexempt)
-        self._has_stopped_at_mount = is_mount
+        self._has_stopped_at_mount = is_mount and not serves_files(apps)
         return describe(route, path, scope.get("method", "GET"), mounts)
 
     def _enter(self, app: Starlette | Router, mount: Any, scope: Scope, prefix: str, mounts: list[Any]) -> Route:
@@ -145,7 +153,11 @@ def describe(route: Any, path: str, method: str, apps: list[Any]) -> Route:
     parts = parts_of_view(view, view if isinstance(view, type) else None, method)
     marked = [*apps, *parts, *dependencies_of(getattr(route, "dependant", None))]
     name = " ".join([*sorted(getattr(route, "methods", None) or ()), path or "/"])
-    return marked_route(name, method, marked, bool(apps) and isinstance(apps[-1], StaticFiles), path)
+    return marked_route(name, method, marked, serves_files(apps), path)
+
+
+def serves_files(apps: list[Any]) -> bool:
+    return bool(apps) and isinstance(apps[-1], StaticFiles)
 
 
 def path_of(route: Any) -> str:

@@ -6,6 +6,7 @@ from interfaces import call, passed
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.routing import Route, Router
+from starlette.staticfiles import StaticFiles
 
 from ratelimit import Limiter
 from ratelimit.web import RateLimit, RateLimitMiddleware, exempt
@@ -19,6 +20,13 @@ ALL = 8
 def function(app):
     async def middleware(scope, receive, send):
         await app(scope, receive, send)
+
+    return middleware
+
+
+def without_prefix(app, **changes):
+    async def middleware(scope, receive, send):
+        await app({**scope, "path": scope["path"].removeprefix("/api"), **changes}, receive, send)
 
     return middleware
 
@@ -143,15 +151,30 @@ def test_an_application_behind_a_wrapper_can_have_mounts_of_its_own(place, wrap)
 @pytest.mark.parametrize("has_outer_route", [True, False])
 @pytest.mark.parametrize("place", ["middleware", "around", "dependency"])
 def test_a_limit_finds_its_routes_behind_a_wrapper_that_strips_its_prefix(place, has_outer_route):
-    api = create_api(place)
-
-    async def without_prefix(scope, receive, send):
-        await api({**scope, "path": scope["path"].removeprefix("/api"), "root_path": ""}, receive, send)
-
-    site = mounted("/api", without_prefix)
+    site = mounted("/api", without_prefix(create_api(place), root_path=""))
     if has_outer_route:
         site.get("/{page:path}")(exempt(lambda: ""))
     assert counts(site, "/api") == [2, 2, ALL]
+
+
+@pytest.mark.parametrize("changes", [{}, {"root_path": ""}])
+@pytest.mark.parametrize("place", ["middleware", "around", "dependency"])
+def test_a_stripped_path_is_not_mistaken_for_a_static_file(place, changes, tmp_path):
+    site = mounted("/api", without_prefix(create_api(place), **changes))
+    site.mount("/", StaticFiles(directory=tmp_path))
+    assert counts(site, "/api") == [2, 2, ALL]
+
+
+@pytest.mark.parametrize("has_outer_route", [True, False])
+def test_a_dependency_of_a_mounted_router_stays_behind_a_wrapper_that_strips_its_prefix(has_outer_route):
+    users = APIRouter(dependencies=[per_route().fastapi()])
+    users.get("/")(lambda: "")
+    api = mounted("/users", users)
+    api.get("/")(exempt(lambda: ""))
+    site = mounted("/api", without_prefix(api, root_path=""))
+    if has_outer_route:
+        site.get("/{page:path}")(exempt(lambda: ""))
+    assert [passed(site, "/api/users/"), passed(site, "/api/")] == [2, ALL]
 
 
 def test_a_router_that_a_middleware_calls_is_not_mistaken_for_its_application():
