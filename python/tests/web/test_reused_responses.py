@@ -200,3 +200,15 @@ def test_a_constant_denial_of_django_keeps_no_template_context():
         for client in (1, 2, 3):
             call(site, peer=f"192.0.2.{client}")
     assert contexts == [{"title": "Slow down"}] * 2
+
+
+def test_a_constant_denial_of_rest_framework_keeps_no_data():
+    # REST framework reads Django's settings on import.
+    with django_site("wsgi", []):
+        from rest_framework.response import Response as RestResponse
+
+        denied = RestResponse({"detail": "Slow down"}, status=429)
+        limited = RateLimit("1/day", key=lambda: "all", on_denied=lambda *_: denied).django(lambda _: HttpResponse())
+        limited(RequestFactory().get("/"))
+        limited(RequestFactory().get("/")).data["user"] = "ada"
+        assert limited(RequestFactory().get("/")).data == {"detail": "Slow down"}
