@@ -44,7 +44,8 @@ class Lookup:
             return route
         # A wrapper has rewritten the path, so routing it again has led to a route that will not get the request.
         route = self._route_from(own, root_path_in(own, self._scope.get("root_path", "")))
-        # A dependency runs after routing. A mount inside its application has then changed the root path again.
+        # A dependency runs after routing, so the scope has the real endpoint. The lookup misses it if a mount inside
+        # the application has changed the root path, and the route that it has found instead may be exempt.
         is_dependency = self._wrapped is None
         if is_dependency and self._endpoint is not self._scope.get("endpoint"):
             return NO_ROUTE

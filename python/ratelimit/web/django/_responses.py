@@ -41,7 +41,7 @@ def copy_for_denial(response: Any) -> Any:
     if hasattr(response, "_post_render_callbacks"):
         copied._post_render_callbacks = list(response._post_render_callbacks)
         copied.context_data = copy.copy(response.context_data)
-    # REST framework's `Response` renders `data` instead.
+    # REST framework's `Response` keeps its content in `data`, not in `context_data`.
     if isinstance(getattr(response, "data", None), (dict, list)):
         copied.data = copy.copy(response.data)
     return copied
