@@ -297,6 +297,7 @@ impl Script {
     }
 
     /// Returns what replies have shown about a wrong clock since the last call.
+    #[allow(deprecated, reason = "`try_update` is newer than Rust 1.88")]
     pub fn take_wrong_clock(&self) -> Option<WrongClock> {
         match self.clock_flag.fetch_update(Relaxed, Relaxed, |flag| (flag != 0).then_some(0)).ok()? {
             CLAMPED => Some(WrongClock::Clamped),
