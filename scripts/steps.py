@@ -226,12 +226,9 @@ REST = {
     # The tests' own dependencies bring std. The witness proves that core does not, so it gets a build without them.
     "test-no-std": Step(
         f"""RATELIMIT_ALL_SEEDS=yes cargo test {NO_STD} --features serde --tests --no-fail-fast
-        cargo build {NO_STD} --features serde --lib --config profile.dev.package.ratelimit-core.opt-level=0
-        rustc --edition 2024 --crate-type lib --emit metadata --out-dir "$CARGO_TARGET_DIR/no-std" \
-            -L "dependency=$RATELIMIT_BUILT/deps" --extern "ratelimit_core=$RATELIMIT_BUILT/libratelimit_core.rlib" \
-            core/tests/no_std/witness.rs""",
+        "$PYTHON" scripts/check_program.py --feature serde <core/tests/no_std/witness.rs""",
         needs="cargo cc",
-        follows="check-platforms test-command",
+        follows="check-platforms",
     ),
     "test-java": over_c('"$PYTHON" bindings/java/test_java.py', "javac maven redis-server postgresql", wants="jdk21"),
     "test-go": over_c(

@@ -1,13 +1,11 @@
 """The Rust compiler's error for a value that is no key says what to write instead."""
 
-import os
 import subprocess
-import tempfile
+import sys
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 PROGRAM = """
 use ratelimit_core::{Key, Limiter};
 
@@ -26,12 +24,8 @@ pub fn allow(limiter: &Limiter, value: Uuid) -> bool {
 
 
 def compile_with(key: str) -> subprocess.CompletedProcess[str]:
-    # Cargo copies a library out of `deps` only if its own package was selected, which a release build does not do.
-    library = max(BUILT.glob("deps/libratelimit_core-*.rlib"), key=lambda path: path.stat().st_mtime)
-    with tempfile.TemporaryDirectory() as directory:
-        command = ["rustc", "-", "--edition=2024", "--crate-type=lib", "--emit=metadata", f"--out-dir={directory}"]
-        command += [f"-Ldependency={BUILT / 'deps'}", f"--extern=ratelimit_core={library}"]
-        return subprocess.run(command, input=PROGRAM.replace("KEY", key), cwd=ROOT, capture_output=True, text=True)
+    command = [sys.executable, f"{ROOT}/scripts/check_program.py", "--feature", "std"]
+    return subprocess.run(command, input=PROGRAM.replace("KEY", key), capture_output=True, text=True)
 
 
 class Keys(unittest.TestCase):

@@ -1,12 +1,11 @@
-//! What programs that are already compiled rely on: names, layouts and numbers. `abi.txt` lists them, so that no change
-//! to them is made unseen.
+//! What programs that are already compiled rely on: layouts and numbers. `abi.txt` lists them, so that no change to
+//! them is made unseen.
+//!
+//! That file starts with the shared library's name and symbols. `tests/ffi/test_exports.py` checks those, because
+//! Cargo does not tell a test where the library is.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a library that cannot be read fails its tests")]
 #![cfg(all(target_os = "linux", target_pointer_width = "64"))]
 
-use object::elf::{DT_SONAME, FileHeader64};
-use object::read::elf::{Dyn, ElfFile64, FileHeader};
-use object::{Endianness, Object, ObjectSymbol};
 use ratelimit::*;
 use std::fmt::Write;
 use std::mem::offset_of;
@@ -31,38 +30,9 @@ macro_rules! numbers {
     }};
 }
 
-/// The library that was built for this test, beside it.
-fn library() -> Vec<u8> {
-    let beside = std::env::current_exe().unwrap().with_file_name("libratelimit.so");
-    std::fs::read(&beside).unwrap_or_else(|error| panic!("{}: {error}", beside.display()))
-}
-
-fn symbols(library: &[u8]) -> Vec<String> {
-    let file = ElfFile64::<Endianness>::parse(library).unwrap();
-    let defined = file.dynamic_symbols().filter(|symbol| symbol.is_definition());
-    let mut names: Vec<String> = defined.map(|symbol| symbol.name().unwrap().to_owned()).collect();
-    names.sort();
-    names
-}
-
-fn soname(library: &[u8]) -> String {
-    let header = FileHeader64::<Endianness>::parse(library).unwrap();
-    let endian = header.endian().unwrap();
-    let sections = header.sections(endian, library).unwrap();
-    let (entries, link) = sections.dynamic(endian, library).unwrap().unwrap();
-    let strings = sections.strings(endian, library, link).unwrap();
-    let entry = entries.iter().find(|entry| entry.tag(endian) == DT_SONAME).unwrap();
-    String::from_utf8(entry.string(endian, strings).unwrap().to_vec()).unwrap()
-}
-
-fn abi(library: &[u8]) -> Result<String, std::fmt::Error> {
+fn types() -> Result<String, std::fmt::Error> {
     let mut text = String::new();
     let out = &mut text;
-    writeln!(out, "ABI {RATELIMIT_ABI_VERSION} of 64-bit Linux: {}", soname(library))?;
-    writeln!(out, "\nsymbols")?;
-    for symbol in symbols(library) {
-        writeln!(out, "      {symbol}")?;
-    }
     layout!(
         out,
         ratelimit_config {
@@ -190,12 +160,14 @@ fn abi(library: &[u8]) -> Result<String, std::fmt::Error> {
 }
 
 #[test]
-fn names_layouts_and_numbers_are_those_that_are_listed() {
+fn layouts_and_numbers_are_those_that_are_listed() {
     let listed = Path::new(env!("CARGO_MANIFEST_DIR")).join("abi.txt");
-    let is = abi(&library()).unwrap();
-    if std::fs::read_to_string(&listed).unwrap_or_default() != is {
+    let text = std::fs::read_to_string(&listed).unwrap();
+    let (exports, listed_types) = text.split_at(text.find("\nstruct ").unwrap());
+    let types = types().unwrap();
+    if types != listed_types {
         let other = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("abi.txt");
-        std::fs::write(&other, is).unwrap();
+        std::fs::write(&other, format!("{exports}{types}")).unwrap();
         panic!(
             "the ABI is not the one that is listed. See: diff {} {}\nIf programs compiled before can still run, copy \
              the second over the first; if not, raise the ABI version in src/version.rs and build.rs too.",
@@ -203,15 +175,4 @@ fn names_layouts_and_numbers_are_those_that_are_listed() {
             other.display()
         );
     }
-}
-
-#[test]
-fn the_library_exports_nothing_but_its_own_names() {
-    let foreign = |name: &String| !name.starts_with("ratelimit_");
-    assert_eq!(symbols(&library()).into_iter().find(foreign), None);
-}
-
-#[test]
-fn the_library_is_named_after_its_abi_version() {
-    assert_eq!(soname(&library()), format!("libratelimit.so.{}", ratelimit_abi_version()));
 }
