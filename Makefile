@@ -100,8 +100,8 @@ test-recovery: ## Overload and stall each remote store, and print how it recover
 	@cat "$(TARGET)/recovery.md"
 
 # Make has a default for AS, the name of the assembler.
-test-fresh: ## Follow the README in a new, minimal Debian, as a user or with AS=root. Needs root and debootstrap
-	@tests/fresh/run.sh "$(if $(filter default,$(origin AS)),user,$(AS))"
+test-fresh: ## Follow the README in a new, minimal Debian, optionally with AS=root or RUST=debian. Needs root and debootstrap
+	@tests/fresh/run.sh "$(if $(filter default,$(origin AS)),user,$(AS))" "$(or $(RUST),rustup)"
 
 release-check: ## Build and pack the release artifacts, and test them. Publishes nothing
 	@RELEASE=yes $(RUN) release-check

@@ -1,14 +1,41 @@
 #!/usr/bin/env bash
 # Creates the system and runs follow-readme.sh in it. run.sh calls this in new mount and PID namespaces.
 #
-#     create.sh DIRECTORY user|root RUSTUP TOOLCHAIN
+#     create.sh DIRECTORY user|root rustup RUSTUP TOOLCHAIN
+#     create.sh DIRECTORY user|root debian
 set -euo pipefail
-system=$1 account=$2 rustup=$3 toolchain=$4
+system=$1 account=$2 rust=$3 rustup=${4:-} toolchain=${5:-}
 home=/home/$account
 umask 022
 
 inside() {
   chroot "$system" env --ignore-environment PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"
+}
+
+copy_rust() {
+  echo "== Copying Rust"
+  local name copy program
+  name=$(basename "$toolchain")
+  copy=$home/.rustup/toolchains/$name
+  mkdir --parents "$system$copy" "$system$home/.cargo/bin"
+  tar --create --directory "$toolchain" --exclude ./share/doc . | tar --extract --directory "$system$copy"
+  cp --dereference "$rustup" "$system$home/.cargo/bin/rustup"
+  for program in cargo cargo-clippy cargo-fmt clippy-driver rustc rustdoc rustfmt; do
+    ln --symbolic rustup "$system$home/.cargo/bin/$program"
+  done
+  inside HOME="$home" "$home/.cargo/bin/rustup" default "$name"
+}
+
+install_debian_rust() {
+  local mirror backports
+  read -r _ mirror _ <"$system/etc/apt/sources.list"
+  backports=$(sed -n 's/^VERSION_CODENAME=//p' "$system/usr/lib/os-release")-backports
+  echo "== Installing Rust from $backports"
+  echo "deb $mirror $backports main" >>"$system/etc/apt/sources.list"
+  inside apt-get update --quiet=2
+  # rust-llvm has the linker for WebAssembly.
+  inside apt-get install --quiet=2 --yes --no-install-recommends --target-release "$backports" \
+    rustc cargo rust-llvm libstd-rust-dev-wasm32 rust-clippy rustfmt >/dev/null
 }
 
 echo "== Creating a minimal Debian stable"
@@ -39,14 +66,13 @@ else
   echo "$account ALL=(ALL) NOPASSWD: ALL" >"$system/etc/sudoers.d/$account"
 fi
 
-echo "== Copying Rust and the last commit"
-copy=$home/.rustup/toolchains/$(basename "$toolchain")
-mkdir --parents "$system$copy" "$system$home/.cargo/bin"
-tar --create --directory "$toolchain" --exclude ./share/doc . | tar --extract --directory "$system$copy"
-cp --dereference "$rustup" "$system$home/.cargo/bin/rustup"
-for program in cargo cargo-clippy cargo-fmt clippy-driver rustc rustdoc rustfmt; do
-  ln --symbolic rustup "$system$home/.cargo/bin/$program"
-done
+if [ "$rust" = rustup ]; then
+  copy_rust
+else
+  install_debian_rust
+fi
+
+echo "== Copying the last commit"
 git bundle create --quiet "$system$home/ratelimit.bundle" HEAD
 cp follow-readme.sh "$system$home"
 inside chown --recursive "$account:" "$home"
@@ -54,4 +80,4 @@ inside chown --recursive "$account:" "$home"
 # bash starts a background job with SIGINT ignored, which a newcomer's terminal does not.
 inside setpriv --reuid "$account" --regid "$account" --init-groups \
   env --default-signal --chdir="$home" HOME="$home" USER="$account" PATH="$home/.cargo/bin:/usr/bin" \
-  bash follow-readme.sh "$(basename "$toolchain")"
+  bash follow-readme.sh

@@ -8,7 +8,7 @@ install_packages() {
   if [ "$(id -u)" = 0 ]; then "${command[@]}"; else sudo "${command[@]}"; fi >/dev/null
 }
 
-rustup default "$1"
+rustc --version
 install_packages git make gcc libc6-dev python3
 git -c advice.detachedHead=false clone --quiet ratelimit.bundle ratelimit
 cd ratelimit

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # `make test-fresh`: creates a minimal Debian stable, and follows the README there with the last commit.
 #
-#     run.sh user|root
+#     run.sh user|root rustup|debian
 set -euo pipefail
 cd "$(dirname "$0")"
 
@@ -10,19 +10,23 @@ fail() {
   exit 1
 }
 
-account=${1:-}
+account=${1:-} rust=${2:-}
 [ "$account" = user ] || [ "$account" = root ] || fail "AS is \"$account\", must be user or root"
+[ "$rust" = rustup ] || [ "$rust" = debian ] || fail "RUST is \"$rust\", must be rustup or debian"
 [ "$(id -u)" = 0 ] || fail "needs root: run it with sudo"
 command -v debootstrap >/dev/null || fail "needs debootstrap: run apt-get install debootstrap"
 
-# Under sudo, Rust is on the PATH of the user who called it.
-find_rust='command -v rustup && rustc --print sysroot'
-if [ -n "${SUDO_USER:-}" ]; then
-  rust=$(su --login "$SUDO_USER" --command "$find_rust") || fail "needs Rust from https://rustup.rs, for $SUDO_USER"
-else
-  rust=$(sh -c "$find_rust") || fail "needs Rust from https://rustup.rs"
+rustup='' toolchain=''
+if [ "$rust" = rustup ]; then
+  # Under sudo, Rust is on the PATH of the user who called it.
+  find_rust='command -v rustup && rustc --print sysroot'
+  if [ -n "${SUDO_USER:-}" ]; then
+    paths=$(su --login "$SUDO_USER" --command "$find_rust") || fail "needs Rust from https://rustup.rs, for $SUDO_USER"
+  else
+    paths=$(sh -c "$find_rust") || fail "needs Rust from https://rustup.rs"
+  fi
+  { read -r rustup; read -r toolchain; } < <(tail -n 2 <<<"$paths")
 fi
-{ read -r rustup; read -r toolchain; } < <(tail -n 2 <<<"$rust")
 
 # Only root can enter this directory. The system inside has a sudo that asks for no password.
 work=$(mktemp --directory --tmpdir="${TMPDIR:-/var/tmp}" ratelimit-fresh.XXXXXX)
@@ -46,6 +50,7 @@ clean_up() {
 trap clean_up EXIT
 
 # All processes of the PID namespace end with its first one, so no server outlives the run.
-unshare --mount --pid --fork --kill-child --mount-proc ./create.sh "$system" "$account" "$rustup" "$toolchain" </dev/null &
+unshare --mount --pid --fork --kill-child --mount-proc \
+  ./create.sh "$system" "$account" "$rust" "$rustup" "$toolchain" </dev/null &
 wait $!
-echo "test-fresh: passed as $account"
+echo "test-fresh: passed as $account, with Rust from $rust"
