@@ -1,4 +1,4 @@
-"""No test is left out of CI by the way that it is marked or placed."""
+"""No test is left out of CI by the way that it is marked or placed, and a release waits for nothing unstable."""
 
 import json
 import os
@@ -78,3 +78,16 @@ class Selection(unittest.TestCase):
         for workflow in ("npm", "python", "release-gate", "test"):
             named = steps_in(f".github/workflows/{workflow}.yml")
             self.assertEqual(named & {*steps.BURST, *steps.NEWEST, "burst", "test-all"}, set())
+
+    def test_every_job_that_a_release_waits_for_pins_the_same_rust(self) -> None:
+        action = (ROOT / ".github/actions/pin-rust/action.yml").read_text()
+        (version,) = set(re.findall(r"rustup (?:default|toolchain install) (\S+)", action))
+        pins = ("actions/pin-rust", f'rust-toolchain: "{version}"', f'"rust:{version}-', "for-release: true")
+        unpinned = set()
+        for workflow in ("npm", "python", "release-gate", "test"):
+            _, jobs = (ROOT / f".github/workflows/{workflow}.yml").read_text().split("\njobs:")
+            for name, job in re.findall(r"(?ms)^  ([\w-]+):$(.*?)(?=^  [\w-]+:$|\Z)", jobs):
+                if not any(pin in job for pin in pins):
+                    unpinned.add(name)
+        # No release waits for `threads`, and the others compile nothing themselves.
+        self.assertEqual(unpinned, {"threads", "gate", "tag", "publish"})

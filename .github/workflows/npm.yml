@@ -31,6 +31,7 @@ jobs:
         test-runtimes test-wasi
     steps:
       - uses: actions/checkout@v7
+      - uses: ./.github/actions/pin-rust
       - uses: actions/setup-node@v7
         with: { node-version: "20" }
       - run: make tools FOR="$TESTS"
@@ -58,6 +59,7 @@ jobs:
         node node/test/release/check-release.mjs target/package target/addon
     steps:
       - uses: actions/checkout@v7
+      - uses: ./.github/actions/pin-rust
       - uses: actions/setup-node@v7
         with: { node-version: "20" }
       - uses: actions/download-artifact@v8

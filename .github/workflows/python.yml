@@ -49,6 +49,8 @@ jobs:
         timeout-minutes: 45
         with:
           working-directory: python
+          # The build runs in a container, which the action pin-rust does not reach.
+          rust-toolchain: "1.95"
           target: ${{ matrix.arch }}
           manylinux: ${{ matrix.libc }}
           docker-options: --env CARGO_PROFILE_RELEASE_LTO
@@ -79,6 +81,7 @@ jobs:
         python: ["3.13", "3.14t"]
     steps:
       - uses: actions/checkout@v7
+      - uses: ./.github/actions/pin-rust
       - uses: actions/setup-python@v7
         with: { python-version: "${{ matrix.python }}" }
       - uses: PyO3/maturin-action@v1
@@ -118,6 +121,7 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v7
+      - uses: ./.github/actions/pin-rust
       - uses: PyO3/maturin-action@v1
         with: { working-directory: python, command: sdist, args: --out dist }
       - uses: actions/setup-python@v7

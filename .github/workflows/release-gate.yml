@@ -24,6 +24,7 @@ jobs:
   tests:
     needs: tag
     uses: ./.github/workflows/test.yml
+    with: { for-release: true }
 
   packages:
     needs: tag
@@ -31,4 +32,5 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
+      - uses: ./.github/actions/pin-rust
       - run: make --keep-going check-licenses check-crates check-sdist

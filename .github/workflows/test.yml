@@ -7,6 +7,11 @@ on:
     branches: ["**"]
   pull_request:
   workflow_call:
+    inputs:
+      for-release:
+        description: Pins the version of Rust. Otherwise the jobs `test` and `windows` follow stable.
+        type: boolean
+        required: true
 
 permissions:
   contents: read
@@ -26,6 +31,8 @@ jobs:
         runner: [ubuntu-24.04, macos-15]
     steps:
       - uses: actions/checkout@v7
+      - if: inputs.for-release
+        uses: ./.github/actions/pin-rust
       - uses: actions/setup-node@v7
         with: { node-version: "20" }
       - uses: actions/setup-python@v7
@@ -55,6 +62,8 @@ jobs:
       run: { shell: bash }
     steps:
       - uses: actions/checkout@v7
+      - if: inputs.for-release
+        uses: ./.github/actions/pin-rust
       - uses: actions/setup-node@v7
         with: { node-version: "20" }
       - uses: actions/setup-python@v7
