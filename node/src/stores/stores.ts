@@ -102,7 +102,7 @@ export interface RecordRequest {
 }
 
 /** Cloudflare's errors for an exhausted quota or capacity. Traffic can cause them, so they must not fail open. */
-const EXHAUSTED = /free tier|spending cap|back off|Too many subrequests|SQLITE_(FULL|TOOBIG)/;
+const EXHAUSTED = /free tier|spending cap|back off|Too many (sub|API )requests|SQLITE_(FULL|TOOBIG)/;
 /** This side has parsed the policy string, so the other side rejects it only if it runs an older version. */
 const UNKNOWN_POLICY = /\(at offset \d+\)/;
 

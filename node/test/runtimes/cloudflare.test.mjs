@@ -180,6 +180,7 @@ for (const error of [
   "Exceeded the account's spending cap for Durable Objects.",
   "Please back off and try again later.",
   "Too many subrequests.",
+  "Too many API requests by single Worker invocation.",
   "database or disk is full: SQLITE_FULL",
   "string or blob too big: SQLITE_TOOBIG",
 ]) {

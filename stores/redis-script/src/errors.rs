@@ -17,7 +17,7 @@ pub fn without_arguments(error: &str) -> &str {
 
 /// Returns whether the server is up, but rejected a command or a connection for lack of a resource.
 pub fn is_exhausted(error: &str) -> bool {
-    const SIGNS: [&str; 14] = [
+    const SIGNS: [&str; 15] = [
         "command not allowed when used memory",
         // The server cannot write to its disk. The two texts are for clients that drop the code.
         "MISCONF ",
@@ -35,8 +35,9 @@ pub fn is_exhausted(error: &str) -> bool {
         "max concurrent connections exceeded",
         "budget limit",
         "temporarily rate-limited",
-        // A Cloudflare worker, whose client uses `fetch`.
+        // A Cloudflare worker, whose client uses `fetch` or a binding.
         "Too many subrequests",
+        "Too many API requests",
     ];
     SIGNS.iter().any(|sign| error.contains(sign)) || error.starts_with("BUSY ")
 }

@@ -118,6 +118,7 @@ async fn the_capacity_and_quota_errors_of_upstash_and_dragonfly_are_exhaustion()
         ("This database has been suspended for exceeding the defined budget limit", true),
         ("Your database has been temporarily rate-limited", true),
         ("Too many subrequests.", true),
+        ("Too many API requests by single Worker invocation.", true),
         ("Out of memory", true),
         ("Error running script (call to 0123): @user_script:9: -ERR Out of memory", true),
         ("Error running script (call to f_0123): @user_script:9: @user_script: 9: -MISCONF Redis is configured", true),
