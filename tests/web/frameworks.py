@@ -23,6 +23,7 @@ class Framework(NamedTuple):
 
     - `joins_lines`: the server joins the lines of a header before a middleware sees them.
     - `writes_refusals`: without `on_denied` the framework writes the body of a refusal, as JSON with a `detail`.
+      It has no `Cache-Control`.
     - `cannot_settle`: a handler cannot settle, refund or reset its request, so the server ignores the header `x-calls`.
     - `sees_errors`: if the handler throws, the 500 has the rate limit headers, and `refund_if` sees it.
     - `denials_are_errors`: a denial that the handler throws is an error like any other, and does not become a 429.

@@ -18,6 +18,8 @@ class Step:
     """All fields that the response has because of limits. None: they are not compared."""
     body: str | None = None
     content_type: str | None = None
+    cache_control: str | None = None
+    """An empty string stands for no header."""
     but: Mapping[str, int] = field(default_factory=dict)
     """Another status, for frameworks with a trait."""
 

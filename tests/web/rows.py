@@ -31,6 +31,9 @@ def run_step(server: Server, row: Row, step: Step, traits: Sequence[str]) -> Ite
     yield from compare("body", REST_OF_HOUR.sub("#", body), step.body)
     # Tomcat writes the type without its space.
     yield from compare("content type", re.sub("; ?", "; ", response.content_type).lower(), step.content_type)
+    if "writes_refusals" in traits:
+        step = replace(step, cache_control="")
+    yield from compare("cache control", response.cache_control, step.cache_control)
     if step.fields is not None:
         fields = [
             (name, value if name == "ratelimit-policy" else REST_OF_HOUR.sub("#", value))

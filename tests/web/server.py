@@ -36,6 +36,7 @@ class Response(NamedTuple):
     """Sorted, and with their names in lower case."""
     content_type: str
     body: str
+    cache_control: str = ""
 
 
 class Server:
@@ -94,7 +95,8 @@ class Server:
 def response_of(response: http.client.HTTPResponse, body: str) -> Response:
     headers = sorted((name.lower(), value) for name, value in response.getheaders())
     ours = [(name, value) for name, value in headers if LIMIT_HEADER.match(name)]
-    return Response(response.status, ours, response.getheader("content-type", ""), body)
+    content_type = response.getheader("content-type", "")
+    return Response(response.status, ours, content_type, body, response.getheader("cache-control", ""))
 
 
 @contextmanager

@@ -85,6 +85,19 @@ RESPONSES = [
             Step(429, method="HEAD", fields=shown(("site", 2, 0)) | WAIT, content_type=JSON),
         ],
     ),
+    Row(
+        "no-store",
+        [hourly(1, key="header", max_identities=1, saturated_status=503, on_missing_key="deny")],
+        [
+            Step(200, ["x-key: a"], cache_control=""),
+            Step(429, ["x-key: a"], cache_control="no-store"),
+            Step(429, ["x-key: a"], "HEAD", cache_control="no-store"),
+            Step(503, ["x-key: b"], cache_control="no-store"),
+            Step(403, cache_control="no-store"),
+        ],
+    ),
+    Row("no-store-fields-off", [hourly(1, fields="off")], [Step(200), Step(429, cache_control="no-store")]),
+    Row("no-store-own-response", [hourly(1, on_denied="retry")], [Step(200), Step(429, cache_control="")]),
     Row("head", [hourly(1)], [Step(200, method="HEAD", fields=LAST), Step(429)]),
     Row(
         "constant-response",

@@ -41,6 +41,10 @@ class Denial(NamedTuple):
             )
         return self
 
+    def body_headers(self) -> dict[str, str]:
+        """Returns the headers that go with the body. A shared cache must not replay it to other clients."""
+        return {"Content-Type": self.content_type, "Cache-Control": "no-store"}
+
     def custom_response(self) -> Any:
         """Returns the response from `on_denied`, and warns if its status was left at 200."""
         if getattr(self.custom, "status_code", None) == 200:
