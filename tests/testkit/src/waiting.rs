@@ -275,6 +275,6 @@ impl<L: Waits> Run<L> {
             call.woken.0.load(Ordering::Relaxed) || call.until_ms.is_some_and(|until_ms| until_ms <= self.now_ms)
         };
         let mut due = self.calls.iter().filter(|(_, call)| is_due(call)).map(|(number, _)| *number);
-        if self.order == Order::First { due.next() } else { due.last() }
+        if self.order == Order::First { due.next() } else { due.next_back() }
     }
 }
