@@ -1,5 +1,6 @@
 """A response that the application sends to many clients keeps its headers, and each client gets its own items."""
 
+import json
 import pickle
 from concurrent.futures import ThreadPoolExecutor
 from threading import Barrier
@@ -212,3 +213,32 @@ def test_a_constant_denial_of_rest_framework_keeps_no_data():
         limited(RequestFactory().get("/"))
         limited(RequestFactory().get("/")).data["user"] = "ada"
         assert limited(RequestFactory().get("/")).data == {"detail": "Slow down"}
+
+
+def reject_assignment(response, value):
+    raise AttributeError("data is read-only")
+
+
+@pytest.mark.parametrize(
+    "data",
+    [property(lambda _: {}), property(lambda _: {}, reject_assignment), property(lambda own: json.loads(own.content))],
+    ids=["no setter", "failing setter", "failing getter"],
+)
+def test_a_denial_of_django_can_have_read_only_data(data):
+    with django_site("wsgi", []):
+        denied = type("Denied", (HttpResponse,), {"data": data})("later", status=429)
+        limited = RateLimit("0/day", on_denied=lambda *_: denied).django(lambda _: HttpResponse())
+        response = limited(RequestFactory().get("/"))
+    assert (response.status_code, response.content) == (429, b"later")
+
+
+def test_a_constant_denial_of_django_keeps_no_data_in_a_property():
+    class Denied(HttpResponse):
+        data = property(lambda self: self._data, lambda self, data: setattr(self, "_data", data))
+
+    with django_site("wsgi", []):
+        denied = Denied(status=429)
+        denied.data = {}
+        limited = RateLimit("0/day", on_denied=lambda *_: denied).django(lambda _: HttpResponse())
+        limited(RequestFactory().get("/")).data["user"] = "ada"
+        assert limited(RequestFactory().get("/")).data == {}
