@@ -1,13 +1,14 @@
 // Concurrency limits in workerd, where timers and I/O belong to a request.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { get } from "node:http";
+import { createServer, get } from "node:http";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import Redis from "ioredis";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
+import { served } from "../support/servers.mjs";
 import { deadlineMs } from "../support/time.mjs";
 import { bundleWorker, startWorker } from "./workerd.mjs";
 
@@ -35,6 +36,14 @@ const program = (store, { deadlineMs, leaseMs }) => `
   const routes = {
     "/": limited(() => new Response("hello")),
     "/stream": limited(() => new Response(new ReadableStream({ pull }))),
+    "/proxy": limited(() => fetch(env.UPSTREAM)),
+    "/stall": async (request) => {
+      const reader = (await routes["/stream"](request)).body.getReader();
+      await reader.read();
+      await reader.read();
+      while ((await jobsOf(request).inFlight("a")) > 0) await scheduler.wait(50);
+      return Response.json((await reader.read()).value.length);
+    },
     "/slow": limited(async () => {
       isWorking = true;
       while (isWorking) await scheduler.wait(20);
@@ -122,6 +131,26 @@ describe("a worker", { concurrency: true }, () => {
       await holds(0, "?long");
     });
   }
+
+  test("frees the place of a proxied stream whose client has left", async (context) => {
+    const upstream = createServer(async (_, response) => {
+      response.setHeader("content-type", "text/event-stream");
+      // With much smaller events, workerd does cancel the body.
+      while (!response.destroyed) response.write(await sleep(100, `data: ${"x".repeat(200)}\n\n`));
+    });
+    const { port } = await served(context, upstream);
+    const bindings = { UPSTREAM: `http://127.0.0.1:${port}/` };
+    const { respond, holds } = await start(context, "undefined", { bindings });
+    const stream = await respond("/proxy?long");
+    for (let events = 0; events < 3; events++) await once(stream, "data");
+    stream.destroy();
+    await holds(0, "?long");
+  });
+
+  test("takes the place of a stalled download, but not its body", async (context) => {
+    const { json } = await start(context, "undefined");
+    assert.equal(await json("/stall?long"), 4096);
+  });
 
   test("counts its own live leases while Redis is stopped", async (context) => {
     const { json, respond, holds, client, server } = await startOverRedis(context, { deadlineMs: 1000, leaseMs: 1000 });
