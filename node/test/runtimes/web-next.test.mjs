@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, test } from "node:test";
 import { shared } from "ratelimit-rs";
-import { startServer } from "../support/programs.mjs";
+import { startServer, until } from "../support/programs.mjs";
 import { freePort, startRedis } from "../support/redis.mjs";
 import { ask } from "../support/servers.mjs";
 import { deadlineMs } from "../support/time.mjs";
@@ -37,7 +38,7 @@ const FILES = {
   };`,
   "middleware.js": `
     import { byIp, rateLimit } from "ratelimit-rs/next";
-    const skip = (request) => request.headers.has("next-router-prefetch");
+    const skip = (request) => request.headers.has("next-router-prefetch") || request.nextUrl.pathname === "/chat";
     export const middleware = rateLimit("sliding 9/day", { name: "site", key: byIp({ trustedProxies: 1 }), skip })();
     ${/^export const config = .*/m.exec(manual)[0]}
   `,
@@ -45,6 +46,20 @@ const FILES = {
     import { byIp, rateLimit } from "ratelimit-rs/next";
     const limited = rateLimit("sliding 2/day", { name: "login", store: "${redis.url}", deadlineMs: ${deadlineMs}, key: byIp({ trustedProxies: 1 }) });
     export const GET = limited(() => Response.json("welcome"));
+  `,
+  // The handler responds only after its client has left. Next then drops the body without cancelling it.
+  "app/chat/route.js": `
+    import { once } from "node:events";
+    import { concurrency } from "ratelimit-rs/concurrency";
+    import { rateLimit } from "ratelimit-rs/next";
+    let state = "idle";
+    export const dynamic = "force-dynamic";
+    export const GET = () => new Response(state);
+    export const POST = rateLimit(concurrency(1), { key: () => "ada" })(async ({ signal }) => {
+      state = "generating";
+      await once(signal, "abort");
+      return new Response(new ReadableStream({ cancel: () => void (state = "cancelled") }));
+    });
   `,
   "app/open/route.js": 'export const dynamic = "force-dynamic"; export const GET = () => Response.json("hello");',
 };
@@ -84,4 +99,12 @@ test("Next limits all requests by a middleware, and a route in Redis", async (co
   assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: cors })).status, 204, "a preflight is free");
   assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: [...cors, ["cookie", "a=1"]] })).status, 429);
   assert.equal(await shared("sliding 2/day", { name: "login", store: redis.url, deadlineMs }).remaining("203.0.113.8"), 1);
+
+  await context.test("a concurrency limit cancels a stream whose client has left before the first byte", async () => {
+    const reaches = (state) => until(() => ask(port, "/chat"), ({ body }) => body === state);
+    const client = request(`http://127.0.0.1:${port}/chat`, { method: "POST", agent: false }).on("error", () => {}).end();
+    await reaches("generating");
+    client.destroy();
+    await reaches("cancelled");
+  });
 });
