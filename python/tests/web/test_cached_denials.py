@@ -8,6 +8,7 @@ import pytest
 from django.http import HttpResponse
 from django.urls import path
 from django.views.decorators.cache import cache_control
+from fastapi import FastAPI
 from flask_caching import Cache
 from interfaces import call, django_site
 from werkzeug.exceptions import HTTPException
@@ -49,3 +50,13 @@ def test_cache_control_of_django_keeps_no_store():
     with django_site("wsgi", [path("", view)]) as site:
         values = [dict(call(site).headers)["cache-control"] for _ in range(2)]
     assert values == ["max-age=60", "no-store, max-age=60"]
+
+
+@pytest.mark.parametrize("body", ["later", {"wait": 1}])
+def test_a_body_from_on_denied_gets_no_store(body):
+    limit = RateLimit("0/day", on_denied=lambda *_: body)
+    app = flask.Flask("app")
+    app.get("/")(limit.flask(lambda: "hello"))
+    with django_site("wsgi", [path("", limit.django(lambda _: HttpResponse()))]) as site:
+        for limited in (app, site, limit.wsgi(app.wsgi_app), limit.asgi(FastAPI())):
+            assert dict(call(limited).headers)["cache-control"] == "no-store"
