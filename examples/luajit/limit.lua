@@ -17,6 +17,7 @@ return function()
   if not decision.allowed then
     ngx.status = response.status
     ngx.header["content-type"] = response.content_type
+    ngx.header["cache-control"] = "no-store"
     ngx.print(response.body)
     ngx.exit(ngx.HTTP_OK)
   end

@@ -19,6 +19,7 @@ foreach ($response['fields'] as $name => $value) {
 if (!$decision->allowed) {
     http_response_code($response['status']);
     header("content-type: $response[content_type]");
+    header('cache-control: no-store');
     exit($response['body']);
 }
 

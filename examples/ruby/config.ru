@@ -20,7 +20,8 @@ class Limited
     decision = @limiter.check(key)
     response = RateLimit.respond([{ limiter: @limiter, decision: decision }], [env["HTTP_ACCEPT"]].compact)
     unless decision.allowed?
-      return [response.status, response.fields.merge("content-type" => response.content_type), [response.body]]
+      headers = response.fields.merge("content-type" => response.content_type, "cache-control" => "no-store")
+      return [response.status, headers, [response.body]]
     end
 
     status, headers, body = @app.call(env)

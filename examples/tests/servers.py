@@ -106,6 +106,7 @@ def main(name: str) -> None:
         expect(f'"default";q={LIMIT};w=60', fields["ratelimit-policy"])
         expect(f'"default";a=0;w={wait};r=0;t={wait}', fields["ratelimit"])
         expect("application/problem+json", fields["content-type"])
+        expect("no-store", fields["cache-control"])
         expect(["default"], json.loads(body)["violated-policies"])
     expect((429, "text/plain; charset=utf-8"), (plain[0], plain[1]["content-type"]))
     # The pages of PHP and nginx print the process that served them.
