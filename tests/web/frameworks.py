@@ -36,6 +36,7 @@ class Framework(NamedTuple):
     Other traits only tell the tests what to send and expect:
 
     - `has_next`: the handler of a denial can let the request through.
+    - `no_own_response`: the server's `on_denied` returns our exception, so the middleware writes that denial too.
     - `no_methods`: the middleware lacks the option `methods`.
     - `can_cancel`: an outer middleware can cancel the limits together with the handler. Django does so on a disconnect.
     - `misses_disconnects`: the server does not tell a running handler that its client has left.
@@ -91,8 +92,8 @@ FRAMEWORKS = {
     "express4": node("express4", *ON_NODE_RESPONSE, "has_next"),
     "koa": node("koa", *ON_NODE_RESPONSE),
     "fetch": node("fetch", "joins_lines", "outlives_client"),
-    "nest": node("nest", *ON_NODE_RESPONSE),
-    "nest-fastify": node("nest-fastify", *ON_NODE_RESPONSE, "parses_first"),
+    "nest": node("nest", *ON_NODE_RESPONSE, "no_own_response"),
+    "nest-fastify": node("nest-fastify", *ON_NODE_RESPONSE, "no_own_response", "parses_first"),
     # Rust, Go and Java
     "axum": Framework(lambda _: [AXUM], ["cannot_settle", "no_methods", "panics_escape", "can_cancel"]),
     "go": Framework(go, ["cannot_settle", "no_methods"]),

@@ -97,7 +97,7 @@ RESPONSES = [
         ],
     ),
     Row("no-store-fields-off", [hourly(1, fields="off")], [Step(200), Step(429, cache_control="no-store")]),
-    Row("no-store-own-response", [hourly(1, on_denied="retry")], [Step(200), Step(429, cache_control="")]),
+    Row("no-store-own-response", [hourly(1, on_denied="status")], [Step(200), Step(418, cache_control="")]),
     Row("head", [hourly(1)], [Step(200, method="HEAD", fields=LAST), Step(429)]),
     Row(
         "constant-response",
