@@ -7,6 +7,7 @@ It requires redis-server and the packages fastapi and uvicorn.
 
 import contextlib
 import os
+import random
 import socket
 import subprocess
 import sys
@@ -23,11 +24,16 @@ REQUESTS = 80
 TIMEOUT_S = 60
 
 
-def free_port() -> int:
-    """Returns an unused port."""
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        return int(free.getsockname()[1])
+def free_port(running: contextlib.ExitStack) -> int:
+    """Returns an unused port. Binding the same UDP port keeps other runs from choosing it."""
+    # Below the ephemeral range, where an outgoing connection could take the port first.
+    for port in random.sample(range(10_000, 20_000), 100):
+        reservation = running.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        with contextlib.suppress(OSError):
+            reservation.bind(("127.0.0.1", port))
+            socket.create_server(("127.0.0.1", port)).close()
+            return port
+    raise OSError("found no free port")
 
 
 def wait_for(port: int) -> None:
@@ -63,7 +69,7 @@ def main() -> None:
             running.callback(process.wait)
             running.callback(process.terminate)
 
-        redis, *workers = [free_port() for _ in range(1 + WORKERS)]
+        redis, *workers = [free_port(running) for _ in range(1 + WORKERS)]
         start("redis-server", "--port", str(redis), "--bind", "127.0.0.1", "--save", "", "--dir", folder)
         wait_for(redis)
         for port in workers:

@@ -22,6 +22,9 @@ from contextlib import contextmanager
 from http.client import HTTPConnection
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+from ports import free_port
+
 EXAMPLES = Path(__file__).resolve().parents[1]
 LIMIT = 200
 # On a busy machine, a worker can hold the file's lock for longer than the default deadline.
@@ -50,9 +53,7 @@ def listens(port: int) -> bool:
 @contextmanager
 def serve(name: str) -> Iterator[int]:
     """Runs a service with the command in its README. Returns its port."""
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = int(free.getsockname()[1])
+    port = free_port()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as temporary:
         service = copy(name, Path(temporary), port)
         [command] = re.findall(r"```sh\n(.*?)```", (service / "README.md").read_text(), re.DOTALL)

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 import redis_server
 from deadlines import LONG_MS, keyword_defaults
+from ports import free_port as free_port
 from redis import Redis as Client
 
 from ratelimit.web.group import Limits, groups
@@ -22,7 +23,6 @@ HERE = Path(__file__).parent
 HAS_ALL_REQUIREMENTS = find_spec("rest_framework") is not None
 PATIENCE_S = 60
 Redis = redis_server.Server
-free_port = redis_server.free_port
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

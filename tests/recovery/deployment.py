@@ -9,6 +9,7 @@ import postgres
 import redis_server
 from bottleneck import Bottleneck
 from cells import Cell
+from ports import free_port
 from protocols import read_cluster, read_postgres, read_redis
 from proxy import Proxies
 from workers import Worker
@@ -32,7 +33,7 @@ async def deploy(cell: Cell, checkout: Path, stack: AsyncExitStack) -> tuple[Bot
         members = []
         peers: list[str] = []
         for _ in range(1 + cell.processes):
-            port = redis_server.free_port()
+            port = free_port()
             if peers:
                 address = await proxies.start_for_follower(port, leader=peers[0])
             else:

@@ -11,6 +11,7 @@ import bounds
 import postgres
 import redis
 import redis_server
+from ports import free_port
 from programs import Program
 
 STORES = ("folder", "redis", "postgres", "cluster")
@@ -65,7 +66,7 @@ def open_store(store: str, folder: Path, running: ExitStack) -> tuple[str, Calla
         return server.url, lambda: sizes_of_postgres(server)
     # Members go on dialling the port of a killed worker, which a member of another cluster may get. The name keeps the
     # two from merging. A cluster's size is the memory of its members.
-    address = f"127.0.0.1:{redis_server.free_port()}"
+    address = f"127.0.0.1:{free_port()}"
     return f"cluster://{address}?listen={address}&name={folder.parent.name}", dict
 
 

@@ -24,6 +24,7 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
 import postgres
 import recycling
 import redis_server
+from ports import free_port
 
 STORES = ("memory", "folder", "redis", "postgres", "cluster")
 WORKERS = 3
@@ -91,7 +92,7 @@ def programs_of(store: str, folder: Path, running: ExitStack) -> list[Program]:
         server = running.enter_context(postgres.running("fsync=off"))
         servers, addresses = [Postgres(folder, server)], [f"{server.url}?synchronous_commit=on"] * WORKERS
     else:
-        members = [f"127.0.0.1:{redis_server.free_port()}" for _ in range(WORKERS)]
+        members = [f"127.0.0.1:{free_port()}" for _ in range(WORKERS)]
         addresses = [f"cluster://{','.join(members)}?listen={member}" for member in members]
     worker = str(Path(__file__).resolve().with_name("worker.py"))
     return servers + [Program("worker", folder, [sys.executable, worker, address]) for address in addresses]

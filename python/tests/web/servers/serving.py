@@ -15,6 +15,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from ports import free_port
+
 HERE = Path(__file__).parent
 PATIENCE_S = 60
 STATUS = re.compile(rb"HTTP/1\.1 (\d+) ")
@@ -96,9 +98,7 @@ def ask(connection: http.client.HTTPConnection, path: str, method: str, form: by
 @contextmanager
 def serve(command: Sequence[str], ready: str = "/ready", folder: Path = HERE, **environment: str) -> Iterator[Server]:
     """Runs `python -m COMMAND`, in which PORT stands for a free port, and waits until it answers `ready`."""
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
+    port = free_port()
     words = [sys.executable, "-m", *(word.replace("PORT", str(port)) for word in command)]
     with tempfile.NamedTemporaryFile() as output:
         running = subprocess.Popen(words, cwd=folder, env=os.environ | environment, stdout=output, stderr=output)
