@@ -5,8 +5,8 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
+import { freePort } from "../support/ports.mjs";
 import { startServer, until } from "../support/programs.mjs";
-import { freePort } from "../support/redis.mjs";
 import { testSecondResponses } from "../support/second-response.mjs";
 import { ask, served, statuses } from "../support/servers.mjs";
 

@@ -7,8 +7,9 @@ import { join } from "node:path";
 import { after, test as anyTest } from "node:test";
 import { transformSync } from "esbuild";
 import { blocksOf, pagesOf, programOf } from "../support/pages.mjs";
+import { freePort } from "../support/ports.mjs";
 import { modules, project } from "../support/project.mjs";
-import { freePort, startRedis } from "../support/redis.mjs";
+import { startRedis } from "../support/redis.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
 
 const skip = process.platform !== "linux" && "NOT RUN: the manual's file store needs Linux";

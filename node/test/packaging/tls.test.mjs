@@ -5,8 +5,9 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
+import { freePort } from "../support/ports.mjs";
 import { project } from "../support/project.mjs";
-import { freePort, startRedis } from "../support/redis.mjs";
+import { startRedis } from "../support/redis.mjs";
 
 const PROGRAM = `
 import { readFileSync } from "node:fs";

@@ -9,8 +9,9 @@ import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { blocksOf, pagesOf } from "../support/pages.mjs";
+import { freePort } from "../support/ports.mjs";
 import { project } from "../support/project.mjs";
-import { freePort, startRedis } from "../support/redis.mjs";
+import { startRedis } from "../support/redis.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
 
 const redis = await startRedis();

@@ -7,8 +7,9 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, test } from "node:test";
 import { shared } from "ratelimit-rs";
+import { freePort } from "../support/ports.mjs";
 import { startServer, until } from "../support/programs.mjs";
-import { freePort, startRedis } from "../support/redis.mjs";
+import { startRedis } from "../support/redis.mjs";
 import { ask } from "../support/servers.mjs";
 import { deadlineMs } from "../support/time.mjs";
 

@@ -7,7 +7,8 @@ import express from "express";
 import { rateLimit } from "ratelimit-rs/express";
 import { builds } from "../support/builds.mjs";
 import { COMPLETION, startApi } from "../support/paced-api.mjs";
-import { freePort, startRedis } from "../support/redis.mjs";
+import { freePort } from "../support/ports.mjs";
+import { startRedis } from "../support/redis.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));

@@ -10,8 +10,9 @@ import { isDeepStrictEqual, promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { Cluster, onWarning, shared as sharedWithDefaults } from "ratelimit-rs";
 import * as wasm from "ratelimit-rs/wasm";
+import { freePort } from "../support/ports.mjs";
 import { until } from "../support/programs.mjs";
-import { freePort, startRedis } from "../support/redis.mjs";
+import { startRedis } from "../support/redis.mjs";
 import { deadlineMs, withLongDeadline } from "../support/time.mjs";
 
 const shared = withLongDeadline(sharedWithDefaults);

@@ -8,8 +8,9 @@ import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import Redis from "ioredis";
 import { builds } from "../support/concurrency-builds.mjs";
+import { freePort } from "../support/ports.mjs";
 import { startPostgres } from "../support/postgres.mjs";
-import { freePort, startRedis } from "../support/redis.mjs";
+import { startRedis } from "../support/redis.mjs";
 
 const { native, wasm } = Object.fromEntries(builds);
 const [redis, postgres] = await Promise.all([startRedis(), startPostgres()]);

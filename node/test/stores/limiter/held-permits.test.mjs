@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { MessageChannel, receiveMessageOnPort } from "node:worker_threads";
 import { builds } from "../../support/builds.mjs";
-import { freePort, startRedis } from "../../support/redis.mjs";
+import { freePort } from "../../support/ports.mjs";
+import { startRedis } from "../../support/redis.mjs";
 import { deadlineMs } from "../../support/time.mjs";
 
 const redis = await startRedis();

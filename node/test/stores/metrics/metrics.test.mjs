@@ -21,8 +21,9 @@ import { RateLimitModule } from "ratelimit-rs/nest";
 import { observe } from "ratelimit-rs/opentelemetry";
 import { registerMetrics } from "ratelimit-rs/prometheus";
 import { builds } from "../../support/builds.mjs";
+import { freePort } from "../../support/ports.mjs";
 import { until } from "../../support/programs.mjs";
-import { freePort, startRedis } from "../../support/redis.mjs";
+import { startRedis } from "../../support/redis.mjs";
 import { served } from "../../support/servers.mjs";
 import { withLongDeadline } from "../../support/time.mjs";
 
