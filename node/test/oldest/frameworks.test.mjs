@@ -5,6 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
+import { readManual } from "../support/manual.mjs";
 import { freePort } from "../support/ports.mjs";
 import { startServer, until } from "../support/programs.mjs";
 import { testSecondResponses } from "../support/second-response.mjs";
@@ -30,7 +31,7 @@ async function checkLogin(app) {
 }
 
 test("the installed versions are the oldest in package.json and in the manual", () => {
-  const manual = readFileSync(here("../../../docs/languages/javascript-web.md"), "utf8");
+  const manual = readManual("docs/languages/javascript-web.md").text;
   for (const name of ["express", "fastify", "koa", "hono", "next", "@nestjs/common", "@nestjs/core"]) {
     const version = manifestOf(name).version.replace(/(\.0)+$/, "");
     // A narrower range would fail the installation of programs that use no middleware.

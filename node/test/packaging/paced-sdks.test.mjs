@@ -1,15 +1,15 @@
 // `pacedFetch` in the official SDKs of OpenAI and Anthropic, and the recipes of the guide.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import Anthropic from "@anthropic-ai/sdk";
 import { transformSync } from "esbuild";
 import OpenAI from "openai";
 import { Limiter, RateLimited, pacedFetch } from "ratelimit-rs";
+import { readManual } from "../support/manual.mjs";
 import { startApi } from "../support/paced-api.mjs";
-import { blocksOf, programOf } from "../support/pages.mjs";
+import { programOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
 
@@ -27,9 +27,9 @@ for (const Sdk of [OpenAI, Anthropic]) {
 test("the guide settles, streams, cancels a wait, and reports a denial", async (context) => {
   const [api, redis] = [await startApi(context), await startRedis()];
   context.after(() => redis.server.kill("SIGKILL"));
-  const page = readFileSync(new URL("../../../docs/guides/pacing.md", import.meta.url), "utf8")
+  const program = programOf(readManual("docs/guides/pacing.md").blocks())
     .replace("redis://127.0.0.1:6379", redis.url).replaceAll("500000/day", "9000 + 1/day");
-  const { code } = transformSync(`${addLongDeadlines(programOf(blocksOf(page)))}
+  const { code } = transformSync(`${addLongDeadlines(program)}
     const client = pacedOpenAI().withOptions({ maxRetries: 0 });
     await calls.block("127.0.0.1 blocked", { ms: 600_000 });
     await calls.block("127.0.0.1 paused", { ms: 60_000 });

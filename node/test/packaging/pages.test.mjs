@@ -6,7 +6,8 @@ import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { after, test as anyTest } from "node:test";
 import { transformSync } from "esbuild";
-import { blocksOf, pagesOf, programOf } from "../support/pages.mjs";
+import { readManual, Section } from "../support/manual.mjs";
+import { pagesOf, programOf } from "../support/pages.mjs";
 import { freePort } from "../support/ports.mjs";
 import { modules, project } from "../support/project.mjs";
 import { startRedis } from "../support/redis.mjs";
@@ -27,12 +28,13 @@ function withPorts(text) {
 }
 
 const KEEP_IMPORTS = { compilerOptions: { verbatimModuleSyntax: true } };
-const program = (text) => transformSync(programOf(blocksOf(text)), { loader: "ts", tsconfigRaw: KEEP_IMPORTS }).code;
+const program = (page) => transformSync(withPorts(programOf(page.blocks())), { loader: "ts", tsconfigRaw: KEEP_IMPORTS }).code;
 
 /** Returns the examples in doc comments. Each is a program. */
-function documented(source) {
-  const matches = [...source.matchAll(/^ *\* ```js\n(.*?)^ *\* ```$/gms)];
-  const blocks = matches.map(([, block]) => block.replace(/^ *\* ?/gm, ""));
+function documented(file) {
+  const markdown = readFileSync(file, "utf8").replace(/^ *\* ?/gm, "");
+  const comments = new Section(file, undefined, markdown);
+  const blocks = comments.hasBlocks(["js"]) ? comments.blocks(["js"]) : [];
   const all = "Limiter, ManualClock, fixedWindow, onWarning, shared, slidingWindow, swapStore, tokenBucket";
   const before = `import assert from "node:assert/strict"; import { ${all} } from "ratelimit-rs"; const log = [];`;
   return blocks.map((block) => `${before}\n${block}`);
@@ -50,7 +52,7 @@ const run = (text) => node("--input-type=module", "--eval", addLongDeadlines(tex
 
 test("the JavaScript of every page runs", async () => {
   const pages = pagesOf("plain");
-  for (const { text } of pages) await run(program(withPorts(text)));
+  for (const page of pages) await run(program(page));
   for (const page of ["README.md", "docs/languages/javascript.md", "node/README.md", "node/usage-rules.md"]) {
     assert.ok(pages.some(({ name }) => name === page), `${page} has an example`);
   }
@@ -97,13 +99,12 @@ const TYPED = `
 test("strict TypeScript accepts the types of every middleware", () => compile("typed.mts", TYPED));
 
 test("strict TypeScript accepts the pacing guide", () => {
-  compile("pacing.mts", programOf(blocksOf(readFileSync(join(root, "docs/guides/pacing.md"), "utf8"))));
+  compile("pacing.mts", programOf(readManual("docs/guides/pacing.md").blocks()));
 });
 
 test("strict TypeScript accepts the migration from the Fastify plugin", () => {
-  const guide = readFileSync(join(root, "docs/guides/migrating-javascript.md"), "utf8");
-  const section = guide.split(/^## /m).find((text) => text.startsWith("Coming from the Fastify plugin"));
-  compile("fastify.mts", `${programOf(blocksOf(section))}
+  const section = readManual("docs/guides/migrating-javascript.md", "Coming from the Fastify plugin");
+  compile("fastify.mts", `${programOf(section.blocks())}
     import type { FastifyContextConfig } from "fastify";
     import type { Decision, PluginOptions } from "ratelimit-rs/fastify";
     const plugin: PluginOptions = { limit: "1/s", global: true, onDenied: (_, __, decision: Decision) => decision.limit };
@@ -127,12 +128,12 @@ function compile(name, text) {
 test("the examples in doc comments run", async () => {
   const sources = ["time/clock", "limiter/limiter", "engine/policy", "stores/shared", "engine/warning"]
     .map((name) => join(root, "node/src", `${name}.ts`));
-  const programs = sources.flatMap((source) => documented(readFileSync(source, "utf8")));
+  const programs = sources.flatMap(documented);
   assert.ok(programs.length >= 6, `${programs.length} examples`);
   await Promise.all(programs.map(run));
 });
 
 test("an example with a wrong assertion fails", async () => {
-  const page = "```js\nimport assert from \"node:assert/strict\";\nassert.equal(1, 2);\n```\n";
-  await assert.rejects(run(program(page)), /AssertionError/);
+  const text = "```js\nimport assert from \"node:assert/strict\";\nassert.equal(1, 2);\n```\n";
+  await assert.rejects(run(program(new Section("wrong.md", undefined, text))), /AssertionError/);
 });

@@ -2,17 +2,17 @@
 // web-recipes.test.mjs runs all of its sections.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { blocksOf, programOf } from "../support/pages.mjs";
+import { readManual } from "../support/manual.mjs";
+import { programOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { served } from "../support/servers.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
 
-const page = readFileSync(join(import.meta.dirname, "../../../docs/guides/concurrency.md"), "utf8");
 const folder = join(import.meta.dirname, "node_modules/.concurrency-guide");
 mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -21,8 +21,8 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 async function load(context, title, names) {
   const redis = await startRedis();
   context.after(() => redis.server.kill("SIGKILL"));
-  const section = page.split(/^## /m).find((text) => text.startsWith(`${title}\n`));
-  const program = addLongDeadlines(programOf(blocksOf(section))).replaceAll("redis://127.0.0.1:6379", redis.url);
+  const section = readManual("docs/guides/concurrency.md", title);
+  const program = addLongDeadlines(programOf(section.blocks())).replaceAll("redis://127.0.0.1:6379", redis.url);
   const file = join(folder, `${new URL(redis.url).port}.mjs`);
   writeFileSync(file, `${program}\nexport { ${names} };`);
   return { redis, ...(await import(pathToFileURL(file))) };

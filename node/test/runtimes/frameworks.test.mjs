@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { blocksOf, pagesOf } from "../support/pages.mjs";
+import { pagesOf } from "../support/pages.mjs";
 import { freePort } from "../support/ports.mjs";
 import { project } from "../support/project.mjs";
 import { startRedis } from "../support/redis.mjs";
@@ -18,7 +18,6 @@ const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));
 
 const [page, ...others] = pagesOf("framework");
-const sections = Object.fromEntries(page.text.split(/^## /m).map((text) => [text.split("\n")[0], text]));
 
 const APPLICATIONS = {
   SvelteKit: {
@@ -51,8 +50,9 @@ const APPLICATIONS = {
 
 /** Builds an application with the files and the build script of its section, and returns its directory. */
 async function build(name, { packages, bin, files }) {
-  const recipes = blocksOf(sections[name]).map((block) => [/^\/\/ (\S+)\n/.exec(block)[1], addLongDeadlines(block).replace("/minute", "/366d")]);
-  const [, manifest = `{ "scripts": { "build": "${bin} build" } }`] = /^```json\n(.*?)^```$/ms.exec(sections[name]) ?? [];
+  const section = page.section(name);
+  const recipes = section.blocks().map((block) => [/^\/\/ (\S+)\n/.exec(block)[1], addLongDeadlines(block).replace("/minute", "/366d")]);
+  const manifest = section.hasBlocks(["json"]) ? section.blocks(["json"])[0] : `{ "scripts": { "build": "${bin} build" } }`;
   const { folder, npm } = await project({}, undefined, { type: "module", ...JSON.parse(manifest) });
   const inProject = (file) => (mkdirSync(dirname(join(folder, file)), { recursive: true }), join(folder, file));
   for (const [file, text] of [...Object.entries(files), ...recipes]) writeFileSync(inProject(file), text);
@@ -79,7 +79,7 @@ async function request({ port }, localAddress, headers = {}) {
 }
 
 test("every recipe has an application", () => {
-  const withCode = Object.keys(sections).filter((name) => blocksOf(sections[name]).length > 0);
+  const withCode = page.sections().filter((section) => section.hasBlocks()).map(({ heading }) => heading);
   assert.deepEqual([withCode, others], [Object.keys(APPLICATIONS), []]);
 });
 
@@ -104,7 +104,7 @@ for (const [index, [name, application]] of Object.entries(APPLICATIONS).entries(
       assert.equal(server.errors(), "");
     }
     if (name !== "SvelteKit") return;
-    const variables = [...sections[name].matchAll(/`([A-Z_]+)=(\S+?)`/g)].map((found) => found.slice(1));
+    const variables = page.section(name).inlines().filter((code) => /^[A-Z_]+=/.test(code)).map((code) => code.split("="));
     const proxied = await serve(context, deployed, main, Object.fromEntries(variables));
     const forwarded = async (list) => (await request(proxied, client, { "x-forwarded-for": list })).status;
     assert.deepEqual([await forwarded(`${other}, ${client}`), await forwarded(`${client}, ${other}`)], [429, 200]);

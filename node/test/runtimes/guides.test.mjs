@@ -1,7 +1,7 @@
 // The recipes for plans, pacing and parallel tests do what their guides say. The code is read from the pages.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
@@ -9,7 +9,7 @@ import { pathToFileURL } from "node:url";
 import { transformSync } from "esbuild";
 import { Limiter, ManualClock } from "ratelimit-rs";
 import { setClock } from "ratelimit-rs/testing";
-import { blocksOf } from "../support/pages.mjs";
+import { readManual } from "../support/manual.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
 
@@ -20,10 +20,7 @@ const folder = join(import.meta.dirname, "node_modules/.guides");
 mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-function codeOf(page, heading) {
-  const text = readFileSync(join(import.meta.dirname, "../../../docs/guides", page), "utf8");
-  return blocksOf(text.split(`\n## ${heading}\n`)[1].split("\n## ")[0]).join("");
-}
+const codeOf = (page, heading) => readManual(`docs/guides/${page}`, heading).blocks().join("");
 
 /** Runs a section on `memory://`, where a test can set the clock, and returns the value of an expression. */
 async function loadRecipe(page, heading, expression, edit = ["", ""]) {

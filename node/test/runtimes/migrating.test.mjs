@@ -14,7 +14,7 @@ import Fastify from "fastify";
 import { Limiter, ManualClock } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit } from "ratelimit-rs/fastify";
-import { pagesOf } from "../support/pages.mjs";
+import { readManual } from "../support/manual.mjs";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { startFront } from "../support/redis-front.mjs";
@@ -26,14 +26,10 @@ const directory = join(import.meta.dirname, "node_modules/.migrating");
 mkdirSync(directory, { recursive: true });
 after(() => rmSync(directory, { recursive: true, force: true }));
 
-const [{ text }] = pagesOf("migration");
-const untested = new Map(
-  text
-    .split(/^## /m)
-    .slice(1)
-    .map((section) => [section.split("\n")[0], section]),
-);
-const FENCES = { before: "javascript", after: "[jt]s" };
+const guide = readManual("docs/guides/migrating-javascript.md");
+const [, ...sections] = guide.sections();
+const untested = new Set(sections.map(({ heading }) => heading));
+const LANGUAGES = { before: ["javascript"], after: ["js", "ts"] };
 
 /** Makes periods long, so that no window or deadline ends in a test. Timers cannot exceed 24 days. */
 function withLongPeriods(code) {
@@ -58,11 +54,10 @@ async function run(code, name) {
 
 /** Adds a test for each of these examples of a section. */
 function section(title, stages, check) {
-  const markdown = untested.get(title);
   untested.delete(title);
   for (const stage of stages) {
     test(`${title}: ${stage}`, async (context) => {
-      const [, code] = new RegExp(`^\`\`\`${FENCES[stage]}\n(.*?)^\`\`\`$`, "ms").exec(markdown);
+      const [code] = guide.section(title).blocks(LANGUAGES[stage]);
       await check((name, edit = (same) => same) => run(edit(code), name), context);
       expectWarnings();
     });
@@ -71,13 +66,13 @@ function section(title, stages, check) {
 
 const AsyncFunction = (async () => {}).constructor;
 
-/** Evaluates the code that the pattern's group finds in the page, with these names. */
-function evaluate(pattern, names = {}, around = (code) => code) {
-  const [, code] = pattern.exec(text);
-  return new AsyncFunction(...Object.keys(names), `return ${around(code)}`)(...Object.values(names));
+/** Evaluates an expression with these names. */
+function evaluate(code, names = {}) {
+  return new AsyncFunction(...Object.keys(names), `return ${code}`)(...Object.values(names));
 }
 
-const options = (pattern, names) => evaluate(pattern, names, (code) => `{ ${code} }`);
+const options = (code, names) => evaluate(`{ ${code} }`, names);
+const queueRow = (marker) => guide.section("Coming from p-throttle or p-queue").codeInRow(marker);
 
 const BOTH = ["before", "after"];
 // For libraries that these tests do not install, or that need their vendor's service.
@@ -116,8 +111,9 @@ section("Coming from express-rate-limit", BOTH, async (load, context) => {
 });
 
 test("a window from a setting", async () => {
-  const policy = await evaluate(/build the string: `` (.*?) ``/, { limit: 1000, windowMs: 600_000 });
-  assert.ok(text.includes(`gives \`${policy}\``));
+  const template = guide.section("Coming from express-rate-limit").inline("`sliding ");
+  const policy = await evaluate(template, { limit: 1000, windowMs: 600_000 });
+  assert.equal(policy, "sliding 1000/600000ms");
   assert.deepEqual(new Limiter(policy).policies, [{ algorithm: "sliding_window", limit: 1000, windowMs: 600_000 }]);
 });
 
@@ -145,7 +141,8 @@ test("Fastify: only onDenied gives a denial its old members", async () => {
     return ["statusCode", "error", "message"].map((name) => denial.json()[name]);
   }
   assert.deepEqual(await oldMembers({}), [undefined, undefined, undefined]);
-  assert.deepEqual(await oldMembers(await options(/those, set `(.*?)`/)), [429, "Too Many Requests", "slow down"]);
+  const onDenied = guide.section("What changes after the Fastify plugin").inline("onDenied:");
+  assert.deepEqual(await oldMembers(await options(onDenied)), [429, "Too Many Requests", "slow down"]);
 });
 
 section("Coming from the Nest throttler", ONLY_AFTER, async (load, context) => {
@@ -220,17 +217,17 @@ section("Coming from p-throttle or p-queue", ONLY_AFTER, async (load) => {
   await jobs[2];
 
   const consume = (more) => limiter.consume("other", { timeoutMs: Infinity, ...more });
-  assert.equal((await consume(await options(/`weight: .* \| `(.*?)`/))).remaining, 0);
+  assert.equal((await consume(await options(queueRow("weight:")))).remaining, 0);
   for (const cost of [0, 1.5]) await assert.rejects(consume({ cost }), /cost/);
   const stop = new AbortController();
-  const waiting = consume(await options(/^\| `signal` \| `(.*?)`/m, { signal: stop.signal }));
+  const waiting = consume(await options(queueRow("`signal`"), { signal: stop.signal }));
   stop.abort();
   await assert.rejects(waiting, { name: "AbortError" });
 });
 
 test("the table for p-queue", async () => {
-  const places = await evaluate(/`places = (.*?)`/, { concurrency });
-  const pending = () => evaluate(/`queue.pending` \| `(.*?)`/, { places });
+  const places = await evaluate(queueRow("new PQueue").replace("places = ", ""), { concurrency });
+  const pending = () => evaluate(queueRow("queue.pending"), { places });
   let finish;
   const stall = new Promise((resolve) => {
     finish = resolve;
@@ -240,7 +237,7 @@ test("the table for p-queue", async () => {
     started += 1;
     return stall;
   }
-  const add = (signal) => evaluate(/`queue.add.*` \| `(.*?)`/, { places, job, signal });
+  const add = (signal) => evaluate(queueRow("queue.add"), { places, job, signal });
   const calls = Array.from({ length: 6 }, () => add());
   const stop = new AbortController();
   const aborted = add(stop.signal);
@@ -252,7 +249,7 @@ test("the table for p-queue", async () => {
   await assert.rejects(aborted, { name: "AbortError" });
   assert.deepEqual([started, await pending()], [5, 5]);
   finish();
-  await evaluate(/`queue.onIdle.*` \| `(.*?)`/, { calls }, (code) => `${code}(calls)`);
+  await evaluate(`${queueRow("queue.onIdle")}(calls)`, { calls });
   assert.deepEqual([started, await pending()], [6, 0]);
 });
 
@@ -263,4 +260,4 @@ section("Pass the numbers in each call", ONLY_AFTER, async (load) => {
   for (const isAllowed of [true, true, false]) assert.equal(await hit("search", "ada", 2, 366 * 86_400), isAllowed);
 });
 
-test("every section has a test", () => assert.deepEqual([...untested.keys()], []));
+test("every section has a test", () => assert.deepEqual([...untested], []));

@@ -4,7 +4,8 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { after, test } from "node:test";
-import { blocksOf, pagesOf } from "../support/pages.mjs";
+import { readManual } from "../support/manual.mjs";
+import { pagesOf } from "../support/pages.mjs";
 import { startFront } from "../support/redis-front.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { startWorker } from "./workerd.mjs";
@@ -21,7 +22,7 @@ const OBJECTS = { durableObjects: { LIMITS: { className: "RateLimitStore", useSQ
 const REDIS = { bindings: { REDIS_URL: front.options.url, REDIS_TOKEN: front.options.token } };
 
 const pages = pagesOf("worker");
-const programs = pages.flatMap(({ text }) => blocksOf(text));
+const programs = pages.flatMap((page) => page.blocks());
 
 async function allowsFive(context, program, settings) {
   const worker = await startWorker(context, addLongDeadlines(program), settings);
@@ -45,5 +46,7 @@ test("a worker of the pages keeps limiting while Redis is down", async (context)
 
 test("the guide has the binding and the migration of the example", () => {
   const example = readFileSync(new URL("../../../examples/durable-object/wrangler.toml", import.meta.url), "utf8");
-  assert.ok(pages.some(({ text }) => text.includes(example.slice(example.indexOf("compatibility_date")))));
+  const section = readManual("docs/guides/edge.md", "Durable Objects");
+  const settings = example.slice(example.indexOf("compatibility_date"));
+  assert.ok(section.blocks(["toml"])[0].includes(settings), `${section.name} lacks:\n${settings}`);
 });

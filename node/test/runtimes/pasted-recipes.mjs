@@ -1,11 +1,11 @@
 // Pastes one recipe into the quick start's application, and serves it.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { blocksOf } from "../support/pages.mjs";
+import { readManual } from "../support/manual.mjs";
 import { served } from "../support/servers.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
 import { behindProxy, folder } from "./recipes.mjs";
@@ -14,27 +14,20 @@ export const RECIPE_PAGES = ["docs/guides/recipes.md", "docs/guides/proxies.md"]
 const REDIS = "redis://127.0.0.1:6379";
 const LIMIT_LINE = /^app\.use\(rateLimit\(.*\n/m;
 
-const read = (page) => readFileSync(join(import.meta.dirname, "../../..", page), "utf8");
+/** The sections of these pages, each without its subsections. */
+export const recipeSections = RECIPE_PAGES.flatMap((page) => readManual(page).sections(6));
 
-/** The text of each section, by title. */
-export const texts = new Map(
-  RECIPE_PAGES.flatMap((page) => read(page).split(/^##+ /m)).map((text) => [text.split("\n")[0], text]),
-);
+export function sectionOf(title) {
+  const section = recipeSections.find(({ heading }) => heading === title);
+  assert.ok(section, `${RECIPE_PAGES.join(" and ")} have no heading "${title}"`);
+  return section;
+}
 
 /** Returns the only JavaScript block of a section. */
-export function recipeOf(title) {
-  const blocks = blocksOf(texts.get(title));
-  assert.equal(blocks.length, 1, title);
-  return blocks[0];
-}
+export const recipeOf = (title) => sectionOf(title).block();
 
 /** Returns the code in a section's sentences or tables that begins so. */
-export function inline(title, start) {
-  const prose = texts.get(title).replace(/^```.*?^```$/gms, "");
-  const found = prose.split("`").filter((code, index) => index % 2 === 1 && code.startsWith(start));
-  assert.equal(new Set(found).size, 1, start);
-  return found[0];
-}
+export const inline = (title, start) => sectionOf(title).inline(start);
 
 /** Returns the code with a part replaced, which must be there. */
 export function changed(code, part, replacement) {
@@ -43,7 +36,9 @@ export function changed(code, part, replacement) {
   return result;
 }
 
-const [APPLICATION, WITH_STORE] = blocksOf(read("docs/quickstart/javascript.md"));
+const quickStart = readManual("docs/quickstart/javascript.md");
+const APPLICATION = quickStart.section("Add a limit").block();
+const WITH_STORE = quickStart.section("Share the limit through Redis").block();
 const CONFIGURATION = WITH_STORE.replace(LIMIT_LINE, "");
 
 /** The quick start's limit of 5 requests a minute, which needs its configuration. */

@@ -12,7 +12,7 @@ import { setClock } from "ratelimit-rs/testing";
 import { seen, served } from "../support/servers.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
 import { expectWarnings } from "../support/web-warnings.mjs";
-import { changed, configured, inline, paste, recipeOf, SITE_LIMIT, texts } from "./pasted-recipes.mjs";
+import { changed, configured, inline, paste, recipeOf, SITE_LIMIT, sectionOf } from "./pasted-recipes.mjs";
 import { from, header, limits, next, passes, redis } from "./recipes.mjs";
 
 const TITLE = "Ban a client";
@@ -34,10 +34,7 @@ function attach(code, lines, names) {
 
 /** Returns the page's registrations, in its order. `limit` replaces the policy, and `hook` goes where the page says. */
 function fastifySteps(limit, hook = "") {
-  const steps = texts
-    .get(TITLE)
-    .match(/await app\.register[^`]*/g)
-    .join("\n");
+  const steps = sectionOf(TITLE).inlines("await app.register").join("\n");
   return changed(changed(steps, 'limit: "sliding 100/minute"', hook + limit), "...storage", `${hook} ...storage`);
 }
 

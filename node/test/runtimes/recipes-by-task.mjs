@@ -4,12 +4,13 @@ import { execFileSync } from "node:child_process";
 import { createHmac } from "node:crypto";
 import { get } from "node:http";
 import { HttpException } from "@nestjs/common";
-import { blocksOf } from "../support/pages.mjs";
+import { readManual } from "../support/manual.mjs";
 import { until } from "../support/programs.mjs";
 import { seen, start, statuses } from "../support/servers.mjs";
 import { expectWarnings, warnings } from "../support/web-warnings.mjs";
-import { changed, configured, inline, paste, SITE_LIMIT, texts } from "./pasted-recipes.mjs";
+import { changed, configured, inline, paste, SITE_LIMIT, sectionOf } from "./pasted-recipes.mjs";
 import {
+  adapted,
   from,
   header,
   limits,
@@ -19,21 +20,18 @@ import {
   passes,
   post,
   redis,
-  sections,
   serve,
   WEB,
   withCommon,
   write,
 } from "./recipes.mjs";
 
-/** Returns the rows of a section's table of frameworks: each the name of a test application, and the code in its cells. */
-function rowsOf(title, count) {
-  const rows = [...texts.get(title).matchAll(/^\| (Fastify|Koa|Hono|Nest) (.*)/gm)];
-  assert.equal(rows.length, count);
-  return rows.map(([, name, cells]) => [
-    name.replace("Nest", "Nest on Express"),
-    ...cells.match(/(?<=\| `).*?(?=` \|)/g),
-  ]);
+/** Returns the rows of a section's table of frameworks: each the name of a test application, and its code. */
+function rowsOf(title, frameworks) {
+  const section = sectionOf(title);
+  const rows = section.rows().filter(([first]) => /Express|Fastify|Koa|Hono|Nest|Next/.test(first));
+  assert.equal(rows.length, frameworks.length, `${section.name}: expected rows for ${frameworks.join(", ")}`);
+  return frameworks.map((name) => [name.replace("Nest", "Nest on Express"), section.codeInRow(name)]);
 }
 
 const evaluate = (code, names) => new Function(...Object.keys(names), `return ${code}`)(...Object.values(names));
@@ -101,7 +99,7 @@ export const PASTED = {
     await statuses(crowded, "/search", 299, INVENTED);
     await limits(crowded, "/search", 1, ADA);
 
-    for (const [name, userId] of rowsOf(USERS, 4)) {
+    for (const [name, userId] of rowsOf(USERS, ["Fastify", "Koa", "Hono", "Nest"])) {
       let user;
       const logInAndRead = (byIp) => (request) => {
         LOG_IN[name](request, user);
@@ -232,10 +230,8 @@ export const PASTED = {
     const denied = await express.ask("/");
     assert.deepEqual([denied.body, denied.headers["retry-after"]], ['{"wait":60}', "60"]);
 
-    const rows = [...texts.get("Responses in JavaScript").matchAll(/^\| `?(\w+).* \| `(\(.*)` \|$/gm)];
-    assert.equal(rows.length, 5);
-    for (const [, framework, code] of rows) {
-      const name = framework.replace("Nest", "Nest on Express");
+    const frameworks = ["Fastify", "Koa", "Hono", "fetch", "Nest"];
+    for (const [name, code] of rowsOf("Responses in JavaScript", frameworks)) {
       const onDenied = new Function("HttpException", `return ${code}`)(HttpException);
       const app = await start(context, name, () => [
         { path: "/", limits: [["sliding 1/day", { key: () => "ada", onDenied }]] },
@@ -247,7 +243,7 @@ export const PASTED = {
   },
   async "Log denials"(context, code) {
     const apps = [await paste(context, code)];
-    for (const [name, before] of rowsOf("Log denials", 3)) {
+    for (const [name, before] of rowsOf("Log denials", ["Fastify", "Koa", "Hono"])) {
       const program = functionsOf(code, name) + programIn(name, { before, options: "key: clientIp", count: 5 });
       apps.push(await serve(context, program));
     }
@@ -358,8 +354,8 @@ export const PASTED = {
 
 export const ATTACHING = {
   async "Use one limit in several files"(context) {
-    const [limitsFile] = blocksOf(sections.get(`${WEB}#Use one limit in several files`));
-    write(withCommon(limitsFile), "limits.mjs");
+    const section = readManual(WEB, "Use one limit in several files");
+    write(withCommon(adapted(section.block())), "limits.mjs");
     const app = await serve(
       context,
       `import { writes } from "./limits.mjs";
@@ -369,7 +365,7 @@ export const ATTACHING = {
     await limits(app, "/comments", 1, post({}));
     await limits(app, "/posts", 0, post({}));
 
-    const [, options] = /`(\{ \.\.\.common, limit: .*?\})`/.exec(sections.get(`${WEB}#Use one limit in several files`));
+    const options = adapted(section.inline("{ ...common, limit: "));
     seen.peer = "192.0.2.3";
     const fastify = await serve(
       context,

@@ -1,21 +1,12 @@
 // Runs the manual's examples that compute from a decision while their store is down, with each `onStoreError`.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { transformSync } from "esbuild";
-import { blocksOf } from "../support/pages.mjs";
+import { readManual } from "../support/manual.mjs";
 import { until } from "../support/programs.mjs";
-import { changed, configured, paste } from "./pasted-recipes.mjs";
+import { changed, configured, paste, recipeOf } from "./pasted-recipes.mjs";
 import { limits, load, serve } from "./recipes.mjs";
-
-/** Returns the block of a guide that has `marker`. */
-function blockOf(guide, marker) {
-  const text = readFileSync(new URL(`../../../docs/guides/${guide}`, import.meta.url), "utf8");
-  const blocks = blocksOf(text).filter((block) => block.includes(marker));
-  assert.equal(blocks.length, 1, marker);
-  return blocks[0];
-}
 
 /** Returns the source of the options for a Redis whose commands all fail. */
 const failing = (mode) => `store: redisThrough(() => Promise.reject(new Error("down"))), onStoreError: "${mode}"`;
@@ -24,8 +15,8 @@ const limiter = (mode, policy = "sliding 2/day") =>
 const SHARED = 'import { redisThrough, shared } from "ratelimit-rs";\n';
 
 /** Serves a recipe on the failing store, with a limit of 2 a day in place of its first. */
-function serveRecipe(context, marker, mode) {
-  const code = changed(blockOf("recipes.md", marker), /"(sliding|bucket) .*?"/, '"sliding 2/day"');
+function serveRecipe(context, title, mode) {
+  const code = changed(recipeOf(title), /"(sliding|bucket) .*?"/, '"sliding 2/day"');
   const program = changed(configured(code), /store: .*\n.*"local"/, failing(mode));
   return paste(context, `import { redisThrough } from "ratelimit-rs";\n${program}`);
 }
@@ -36,7 +27,8 @@ for (const [mode, status, remaining] of [
   ["deny", 429, undefined],
 ]) {
   test(`a handler shows only a true count in an outage, under ${mode}`, async (context) => {
-    const response = await (await serveRecipe(context, '"/quota"', mode)).ask("/quota");
+    const app = await serveRecipe(context, "Read the remaining requests in a handler", mode);
+    const response = await app.ask("/quota");
     assert.deepEqual([response.status, JSON.parse(response.body).remaining], [status, remaining]);
   });
 
@@ -46,7 +38,7 @@ for (const [mode, status, remaining] of [
       'import { rateLimit } from "ratelimit-rs/fastify";',
       "const app = Fastify();",
       `await app.register(rateLimit, { limit: ${limiter(mode)} });`,
-      blockOf("migrating-javascript.md", '"ratelimit-remaining"'),
+      readManual("docs/guides/migrating-javascript.md", "Read the decision in a hook").block(),
       'app.get("/", async () => "");',
     ];
     const response = await (await serve(context, SHARED + program.join("\n"))).ask("/");
@@ -55,7 +47,8 @@ for (const [mode, status, remaining] of [
 
   test(`the usage endpoint shows no numbers in an outage, under ${mode}`, async (context) => {
     const policy = "60/minute;1000/month";
-    const program = `${SHARED}const quota = ${limiter(mode, policy)};\n${blockOf("plans.md", 'app.get("/usage"')}`;
+    const endpoint = readManual("docs/guides/plans.md", "A usage endpoint").block();
+    const program = `${SHARED}const quota = ${limiter(mode, policy)};\n${endpoint}`;
     assert.equal((await (await serve(context, program)).ask(`/usage?id=ada&limits=${policy}`)).status, 503);
   });
 }
@@ -66,12 +59,12 @@ for (const [mode, allowed, waitS] of [
 ]) {
   test(`responses and logs name the true wait in an outage, under ${mode}`, async (context) => {
     const assertIsWait = (seconds) => assert.ok(Math.abs(seconds / waitS - 1) < 0.01, `${seconds} s`);
-    const custom = await serveRecipe(context, "function onDenied(", mode);
+    const custom = await serveRecipe(context, "Custom responses", mode);
     await limits(custom, "/", allowed);
     assertIsWait(JSON.parse((await custom.ask("/")).body).wait);
 
     const { mock } = context.mock.method(console, "warn", () => {});
-    await limits(await serveRecipe(context, "function logDenial(", mode), "/", allowed);
+    await limits(await serveRecipe(context, "Log denials", mode), "/", allowed);
     await until(() => mock.callCount(), Boolean);
     assertIsWait(Number(mock.calls[0].arguments[0].split(" ").at(-2)));
   });
@@ -82,18 +75,19 @@ for (const [mode, allowed] of [
   ["deny", 0],
 ]) {
   test(`charging a retry does not fail in an outage, under ${mode}`, async (context) => {
-    await limits(await serveRecipe(context, "function countRetry(", mode), "/", allowed);
+    await limits(await serveRecipe(context, "Make retries count", mode), "/", allowed);
   });
 }
 
 for (const mode of ["allow", "local"]) {
   test(`delayed requests are paced in an outage, under ${mode}`, async (context) => {
-    await limits(await serveRecipe(context, "const pace =", mode), "/search", 2);
+    await limits(await serveRecipe(context, "Delay requests instead of denying", mode), "/search", 2);
   });
 }
 
 test("a paced call settles in the fallback in an outage", async () => {
-  const block = blockOf("pacing.md", "async function complete(").replace("500000/day", "9000 + 1/day");
+  const section = readManual("docs/guides/pacing.md", "Requests and tokens");
+  const block = section.block().replace("500000/day", "9000 + 1/day");
   const { code } = transformSync(`${SHARED}const redis = { ${failing("local")} };\n${block}`, { loader: "ts" });
   const { complete, budgets } = await load(code, "complete, budgets");
   const create = async () => ({ usage: { total_tokens: 500 }, choices: [] });

@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { after } from "node:test";
 import { pathToFileURL } from "node:url";
 import { createAdaptorServer } from "@hono/node-server";
-import { blocksOf, pagesOf, programOf } from "../support/pages.mjs";
+import { readManual } from "../support/manual.mjs";
+import { programOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { served, statuses } from "../support/servers.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
@@ -24,27 +25,22 @@ after(() => {
 export const behindProxy = (code) =>
   code.replaceAll("clientIp = byIp()", 'clientIp = byIp({ trustedProxies: ["10.0.0.0/8"] })');
 
-/** The text of each section, by `PAGE#TITLE`. Periods are made long, so that no window ends and no bucket fills in a test. */
-export const sections = new Map(
-  pagesOf("web").flatMap(({ name, text }) =>
-    behindProxy(text)
-      .replace(/^```(\w*)\n.*?^```$/gms, (block, language) => (["js", "ts"].includes(language) ? block : ""))
-      .replace(/^app\.listen\(.*\n/gm, "")
-      .replaceAll("redis://127.0.0.1:6379", redis.url)
-      .replace(/(?<=\d\/)(minute|hour|day)(?=")/g, "366d")
-      .replace(/(?<=\d\/)(10)?s(?=")/g, "day")
-      .replace("15 * 60 * 1000", "366 * 86_400_000")
-      .split(/^##? /m)
-      .map((section) => [`${name}#${section.split("\n")[0]}`, section]),
-  ),
-);
-export const codeOf = (id) => blocksOf(sections.get(id)).join("");
+/** Prepares code for a test. Periods are made long, so that no window ends and no bucket fills. */
+export const adapted = (code) =>
+  behindProxy(code)
+    .replace(/^app\.listen\(.*\n/gm, "")
+    .replaceAll("redis://127.0.0.1:6379", redis.url)
+    .replace(/(?<=\d\/)(minute|hour|day)(?=")/g, "366d")
+    .replace(/(?<=\d\/)(10)?s(?=")/g, "day")
+    .replace("15 * 60 * 1000", "366 * 86_400_000");
+
+export const codeOf = (section) => adapted(section.blocks().join(""));
 
 export const WEB = "docs/languages/javascript-web.md";
 
 /** Returns code below the configuration of javascript-web.md, with `byIp` from the code's own framework. */
 export function withCommon(code, entry = /ratelimit-rs\/(fastify|koa|hono)/.exec(code)?.[1] ?? "express") {
-  return codeOf(`${WEB}#One configuration`).replace(/express";.*/, `${entry}";`) + code;
+  return codeOf(readManual(WEB, "One configuration")).replace(/express";.*/, `${entry}";`) + code;
 }
 
 /** What recipes without a framework of their own continue. The query says who has logged in. */

@@ -1,12 +1,13 @@
 // A Next application with a limit for all requests and one for a route, deployed as standalone output.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, test } from "node:test";
 import { shared } from "ratelimit-rs";
+import { readManual } from "../support/manual.mjs";
 import { freePort } from "../support/ports.mjs";
 import { startServer, until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
@@ -23,7 +24,7 @@ after(() => {
   for (const each of [folder, deployed]) rmSync(each, { recursive: true, force: true });
 });
 
-const manual = readFileSync(join(import.meta.dirname, "../../../docs/languages/javascript-web.md"), "utf8");
+const example = readManual("docs/languages/javascript-web.md", "Next").block("export const config = ");
 const PIXEL = Buffer.from("R0lGODlhAQABAAAAACH5BAEKAAEALAAAAAABAAEAAAICTAEAOw==", "base64");
 const IMAGES = Array.from({ length: 10 }, (_, index) => `images/${index}.gif`);
 
@@ -41,7 +42,7 @@ const FILES = {
     import { byIp, rateLimit } from "ratelimit-rs/next";
     const skip = (request) => request.headers.has("next-router-prefetch") || request.nextUrl.pathname === "/chat";
     export const middleware = rateLimit("sliding 9/day", { name: "site", key: byIp({ trustedProxies: 1 }), skip })();
-    ${/^export const config = .*/m.exec(manual)[0]}
+    ${/^export const config = .*/m.exec(example)[0]}
   `,
   "app/login/route.js": `
     import { byIp, rateLimit } from "ratelimit-rs/next";

@@ -10,16 +10,17 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { ManualClock } from "ratelimit-rs";
 import { setClock } from "ratelimit-rs/testing";
-import { blocksOf } from "../support/pages.mjs";
+import { readManual } from "../support/manual.mjs";
+import { pagesOf } from "../support/pages.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { seen, served } from "../support/servers.mjs";
 import { expectWarnings, warnings } from "../support/web-warnings.mjs";
-import { RECIPE_PAGES, SITE_LIMIT, configured, inline, paste, recipeOf, texts } from "./pasted-recipes.mjs";
+import { RECIPE_PAGES, SITE_LIMIT, configured, inline, paste, recipeOf, recipeSections, sectionOf } from "./pasted-recipes.mjs";
 import "./recipes-ban.mjs";
 import { ATTACHING, PASTED } from "./recipes-by-task.mjs";
 import "./recipes-in-outage.mjs";
 import {
-  WEB, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, redis, sections,
+  WEB, adapted, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, redis,
   serve, withCommon, write,
 } from "./recipes.mjs";
 import { startWorker } from "./workerd.mjs";
@@ -163,7 +164,7 @@ const RECIPES = {
       for (const name of "ab") test(name, async () => assert.deepEqual([await status(), await status()], [200, 429]));`.replace(/^ +/gm, ""), 2),
     async "Move the clock"(context, code) {
       passesAsTests(code.replace("366d", "minute"), 1);
-      const [, middleware] = /`(rateLimit\(.*?\))`/.exec(sections.get(`${TESTS}#Move the clock`));
+      const middleware = adapted(readManual(TESTS, "Move the clock").inline("rateLimit("));
       const app = await serve(context, `import { ManualClock } from "ratelimit-rs";
         const clock = new ManualClock(0);
         app.use(${middleware});`, "app, clock");
@@ -182,27 +183,35 @@ async function byDefault(context, code) {
   await limits(await serve(context, code), "/", Number(limit));
 }
 
-const isPasted = (id) => RECIPE_PAGES.includes(id.split("#")[0]);
-const checks = new Map([
-  ...[...sections.keys()].filter((id) => codeOf(id) !== "" && !isPasted(id) && !id.startsWith(LOGIN)).map((id) => [id, byDefault]),
-  ...Object.entries(RECIPES).flatMap(([page, all]) => Object.entries(all).map(([title, check]) => [`${page}#${title}`, check])),
-]);
+const checks = new Map();
+for (const page of pagesOf("web")) {
+  if (page.name === LOGIN || RECIPE_PAGES.includes(page.name)) continue;
+  for (const section of page.sections()) {
+    if (section.hasBlocks()) checks.set(section.name, { section, check: byDefault });
+  }
+}
+for (const [page, all] of Object.entries(RECIPES)) {
+  for (const [title, check] of Object.entries(all)) {
+    const section = readManual(page, title);
+    checks.set(section.name, { section, check });
+  }
+}
 
-for (const [id, check] of checks) {
-  test(`${id} works without a warning`, async (context) => {
+for (const { section, check } of checks.values()) {
+  test(`${section.name} works without a warning`, async (context) => {
     seen.peer = "10.0.0.1";
-    const code = codeOf(id);
+    const code = codeOf(section);
     const needsCommon = /\bcommon\b/.test(code) && !/const common|common \} from/.test(code);
     await check(context, needsCommon ? withCommon(code) : code);
     expectWarnings();
   });
 }
 
-const withCode = [...texts.keys()].filter((title) => blocksOf(texts.get(title)).length > 0);
+const withCode = recipeSections.filter((section) => section.hasBlocks()).map(({ heading }) => heading);
 for (const title of new Set([...withCode, ...Object.keys(PASTED)])) {
   test(`the recipe "${title}" works when pasted alone`, async (context) => {
     assert.ok(title in PASTED, "add this recipe to PASTED in recipes-by-task.mjs");
-    assert.match(texts.get(title), /^```python\n[^`]*^```\n\n```js$/m, "the Python block must come directly before it");
+    assert.ok(sectionOf(title).hasTabs(), "the Python block must come directly before it");
     const clock = new ManualClock(0);
     context.after(setClock(clock));
     seen.peer = "127.0.0.1";
@@ -270,7 +279,7 @@ test("in Fastify, a denial reaches only the onRequest hooks of earlier plugins",
 test("the quick start keeps limiting while Redis is down", async (context) => {
   const own = await startRedis();
   context.after(() => own.server.kill("SIGKILL"));
-  const app = await serve(context, codeOf(`${QUICK_START}#Share the limit through Redis`).replace(redis.url, own.url));
+  const app = await serve(context, codeOf(readManual(QUICK_START, "Share the limit through Redis")).replace(redis.url, own.url));
   const allows = (peer, count) => ((seen.peer = peer), limits(app, "/", count));
   await allows("203.0.113.1", 5);
   own.server.kill("SIGKILL");

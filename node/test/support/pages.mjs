@@ -1,13 +1,11 @@
 // Finds the pages that have JavaScript. Their imports say which test can run them.
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { readManual, Section } from "./manual.mjs";
 
 const root = join(import.meta.dirname, "../../..");
 const git = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.md"];
-
-/** Returns the blocks of JavaScript and TypeScript in a text. */
-export const blocksOf = (text) => [...text.matchAll(/^```[jt]s\n(.*?)^```$/gms)].map(([, block]) => block);
 
 /** Joins blocks into one program. A name that several blocks import is imported once. */
 export function programOf(blocks) {
@@ -20,9 +18,9 @@ export function programOf(blocks) {
 }
 
 /** The README shows several runtimes, so each of its blocks stands alone. */
-function splitReadme({ name, text }) {
-  if (name !== "README.md") return [{ name, text }];
-  return blocksOf(text).map((block) => ({ name, text: `\`\`\`js\n${block}\`\`\`\n` }));
+function splitReadme(page) {
+  if (page.name !== "README.md") return [page];
+  return page.blocks().map((block) => new Section(page.name, undefined, `\`\`\`js\n${block}\`\`\`\n`));
 }
 
 function kindOf(name, code) {
@@ -35,14 +33,15 @@ function kindOf(name, code) {
 }
 
 /**
- * Returns name and text of the pages of a kind: `plain` needs no framework, `web` has middleware, `framework` needs a
+ * Returns the pages of a kind: `plain` needs no framework, `web` has middleware, `framework` needs a
  * build with SvelteKit or Nitro, `worker` needs workerd, and `migration` needs other rate limiters.
  */
 export function pagesOf(kind) {
   return execFileSync("git", git, { cwd: root, encoding: "utf8" })
     .split("\0")
     .filter((name) => name !== "" && existsSync(join(root, name)))
-    .map((name) => ({ name, text: readFileSync(join(root, name), "utf8") }))
+    .map((name) => readManual(name))
+    .filter((page) => page.hasBlocks())
     .flatMap(splitReadme)
-    .filter(({ name, text }) => blocksOf(text).length > 0 && kindOf(name, blocksOf(text).join("")) === kind);
+    .filter((page) => kindOf(page.name, page.blocks().join("")) === kind);
 }

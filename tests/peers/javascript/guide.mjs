@@ -1,29 +1,24 @@
 // Runs the examples of the migration guide.
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { readManual } from "../../../node/test/support/manual.mjs";
 
 const root = join(import.meta.dirname, "../../..");
-const guide = readFileSync(join(root, "docs/guides/migrating-javascript.md"), "utf8");
 // Nest's examples have decorators. The package's own tests install the compiler.
 const { transformSync } = createRequire(join(root, "node/test/package.json"))("esbuild");
-const FENCES = { before: "javascript|typescript", after: "js|ts" };
+const LANGUAGES = { before: ["javascript", "typescript"], after: ["js", "ts"] };
 let files = 0;
 
-/** Returns what the pattern's first group finds in the section for a library. */
-export function quoted(library, pattern) {
-  const section = guide.split(`\n## Coming from ${library}\n`)[1].split("\n## ")[0];
-  const found = pattern.exec(section);
-  if (found === null) throw new Error(`the section for ${library} has no ${pattern}`);
-  return found[1];
-}
+export const sectionFor = (library) => readManual("docs/guides/migrating-javascript.md", `Coming from ${library}`);
 
 /** Runs a library's example of a stage, with each key of `edits` replaced by its value. Returns the value of `name`. */
 export async function runExample(library, stage, edits, name) {
-  let code = quoted(library, new RegExp(`^\`\`\`(?:${FENCES[stage]})\n(.*?)^\`\`\`$`, "ms"));
+  const section = sectionFor(library);
+  let [code] = section.blocks(LANGUAGES[stage]);
   for (const [old, replacement] of Object.entries(edits)) {
-    if (!code.includes(old)) throw new Error(`the example for ${library} has no ${old}`);
+    if (!code.includes(old)) throw new Error(`${section.name}: the example has no ${old}`);
     code = code.replace(old, replacement);
   }
   const options = { loader: "ts", tsconfigRaw: { compilerOptions: { experimentalDecorators: true } } };

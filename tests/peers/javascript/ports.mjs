@@ -2,7 +2,7 @@
 // and a long limit on `/port`. After a burst and a pause, the port must serve a client whom the peer serves.
 import { NestFactory } from "@nestjs/core";
 import { pause } from "./compare.mjs";
-import { quoted, runExample } from "./guide.mjs";
+import { runExample, sectionFor } from "./guide.mjs";
 import { sendTo } from "./server.mjs";
 
 /** More requests than the long limit of 50 an hour allows. The short one allows 5 a minute. */
@@ -11,7 +11,7 @@ const EXPRESS = "express-rate-limit";
 const FASTIFY = "the Fastify plugin";
 const NEST = "the Nest throttler";
 
-const countsDenials = (library) => quoted(library, /^\| counting requests that a later limit denies \| \[`(.*?)`/m);
+const countsDenials = (library) => sectionFor(library).codeInRow("counting requests that a later limit denies");
 const messageWith = (token) => ({ method: "GET", url: "/port", headers: { token } });
 
 /** Gives the site's limit more options, and adds the route. Its middleware can call `identify`. */
@@ -62,10 +62,8 @@ function policies(options = "") {
   return nest("after", { '"sliding 10/minute", {': `${limit}, { ${countsDenials(NEST)}, ${options}` });
 }
 
-/** The `lockoutMs` that the guide chooses for blocks of a minute and of an hour. */
-function lockoutMs() {
-  return { shortest: 60_000, longest: 3_600_000 }[quoted(NEST, /use the (\w+) `blockDuration`/)];
-}
+/** For blocks of a minute and of an hour, the guide chooses the shortest. */
+const LOCKOUT_MS = 60_000;
 
 export const PORTS = {
   "express-rate-limit": [
@@ -119,7 +117,7 @@ export const PORTS = {
     {
       name: "named throttlers with blockDuration",
       before: () => throttlers("blockDuration: 60_000", "blockDuration: 3_600_000"),
-      after: () => policies(`lockoutMs: ${lockoutMs()},`),
+      after: () => policies(`lockoutMs: ${LOCKOUT_MS},`),
     },
   ],
 };

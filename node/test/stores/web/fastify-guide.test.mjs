@@ -8,20 +8,18 @@ import Fastify from "fastify";
 import { Redis } from "ioredis";
 import { Limiter, ManualClock } from "ratelimit-rs";
 import ourPlugin, { byIp, decisions, rateLimit } from "ratelimit-rs/fastify";
-import { blocksOf, pagesOf } from "../../support/pages.mjs";
+import { readManual } from "../../support/manual.mjs";
 import { startRedis } from "../../support/redis.mjs";
 import { deadlineMs } from "../../support/time.mjs";
 import { warnings } from "../../support/web-warnings.mjs";
 
-const [{ text }] = pagesOf("migration");
-const section = text.split(/^## /m).find((each) => each.startsWith("Coming from the Fastify plugin"));
-const rows = [...section.matchAll(/^\| (.*) \| (.*) \|$/gm)].slice(1).map(([, theirs, ours]) => ({ theirs, ours }));
+const section = readManual("docs/guides/migrating-javascript.md", "Coming from the Fastify plugin");
+const rows = section.rows().map(([theirs, ours]) => ({ theirs, ours }));
 
-// The page for all migrations has the options for store failures and preflights, under their Python names.
-const common = readFileSync(new URL("../../../../docs/guides/migrating.md", import.meta.url), "utf8");
-const [, whenFailing] = /@fastify\/rate-limit \| `("\w+")`/.exec(common);
-const [, whenSkipping] = /`skipOnError: true` \| `("\w+")`/.exec(common);
-assert.match(common, /`count_preflight`/);
+// The page for all migrations has the options for store failures.
+const failures = readManual("docs/guides/migrating.md", "When the store fails");
+const whenFailing = failures.codeInRow("@fastify/rate-limit");
+const whenSkipping = failures.codeInRow("skipOnError: true");
 const commonRows = [
   { theirs: "`skipOnError: false`", ours: `\`onStoreError: ${whenFailing}\`` },
   { theirs: "`skipOnError: true`", ours: `\`onStoreError: ${whenSkipping}\`` },
@@ -52,7 +50,7 @@ function evaluate(code, more = {}) {
   return new AsyncFunction(...Object.keys(names), code.replace(/^import .*/gm, ""))(...Object.values(names));
 }
 
-const example = (word) => blocksOf(section).find((block) => block.includes(word));
+const example = (heading) => section.section(heading).block();
 const TWO = { max: 2, timeWindow: "366 days" };
 const LIMITED = [200, 200, 429];
 const hello = async () => "hello";
@@ -202,7 +200,7 @@ row("enableDraftSpec", async ({ start, isOurs }) => {
     app.addHook("onRequest", async (request) => {
       request.log = { ...request.log, warn };
     });
-    if (isOurs) await evaluate(example("onSend"), { app });
+    if (isOurs) await evaluate(example("Read the decision in a hook"), { app });
     await assertCountHeaders(app, "ratelimit");
     assert.equal(logged, bans ? "locked out" : "denied");
   }
@@ -240,7 +238,7 @@ row("cache", async ({ start, isOurs, options }) => {
 row("app.rateLimit()", async ({ start, isOurs }) => {
   const app = await start(isOurs ? { clock: () => 0 } : {});
   assert.equal(app.hasDecorator("rateLimit"), !isOurs);
-  if (isOurs) await evaluate(example("setNotFoundHandler"), { app });
+  if (isOurs) await evaluate(example("Limit unknown paths"), { app });
   else app.setNotFoundHandler({ preHandler: app.rateLimit({ max: 3 }) }, (_, reply) => reply.code(404).send());
   const requests = ["/a", "/b", "/c", "/d", "/"].map((url) => ({ url }));
   assert.deepEqual(await statuses(app, requests), [404, 404, 404, 429, 200]);
@@ -266,7 +264,7 @@ row("createRateLimit", async ({ start, isOurs }) => {
 });
 
 test("the example chooses the window for each request", async () => {
-  const app = await evaluate(`${example("notes")} return notes;`);
+  const app = await evaluate(`${example("Choose the window for each request")} return notes;`);
   const paths = ["/login", "/logout", "/notes"];
   for (const path of paths) app.get(path, hello);
   const policies = [];
