@@ -1,8 +1,11 @@
 // Runs `node --test` on files and directories of node/test: `run.mjs [--OPTION=VALUE]... [PATH]...`.
 // It lists the files itself, because Node.js would take every helper for a test.
+// `--without=DIRECTORY` leaves out a directory. Other options go to Node.js.
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join, sep } from "node:path";
+
+const WITHOUT = "--without=";
 
 process.chdir(import.meta.dirname);
 
@@ -21,9 +24,11 @@ const testsIn = (directory) =>
   });
 
 const given = process.argv.slice(2);
-const options = given.filter((word) => word.startsWith("-"));
+const excluded = given.filter((word) => word.startsWith(WITHOUT)).flatMap((word) => testsIn(word.replace(WITHOUT, "")));
+const options = given.filter((word) => word.startsWith("-") && !word.startsWith(WITHOUT));
 const paths = given.filter((word) => !word.startsWith("-"));
-const files = (paths.length > 0 ? paths : ["fast"]).flatMap((path) => (isDirectory(path) ? testsIn(path) : path));
+const selected = (paths.length > 0 ? paths : ["fast"]).flatMap((path) => (isDirectory(path) ? testsIn(path) : path));
+const files = selected.filter((file) => !excluded.includes(file));
 if (files.length === 0) throw new Error(`${paths.join(", ")} has no file named *.test.mjs`);
 
 // With this variable Node.js takes three times as long to start, and the tests connect only to their own servers.

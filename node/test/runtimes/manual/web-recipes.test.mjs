@@ -10,11 +10,11 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { ManualClock } from "ratelimit-rs";
 import { setClock } from "ratelimit-rs/testing";
-import { readManual } from "../support/manual.mjs";
-import { pagesOf } from "../support/pages.mjs";
-import { startRedis } from "../support/redis.mjs";
-import { seen, served } from "../support/servers.mjs";
-import { expectWarnings, warnings } from "../support/web-warnings.mjs";
+import { readManual } from "../../support/manual.mjs";
+import { pagesOf } from "../../support/pages.mjs";
+import { startRedis } from "../../support/redis.mjs";
+import { seen, served } from "../../support/servers.mjs";
+import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
 import { RECIPE_PAGES, SITE_LIMIT, configured, inline, paste, recipeOf, recipeSections, sectionOf } from "./pasted-recipes.mjs";
 import "./recipes-ban.mjs";
 import { ATTACHING, PASTED } from "./recipes-by-task.mjs";
@@ -23,7 +23,7 @@ import {
   WEB, adapted, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, redis,
   serve, withCommon, write,
 } from "./recipes.mjs";
-import { startWorker } from "./workerd.mjs";
+import { startWorker } from "../workerd.mjs";
 
 const QUICK_START = "docs/quickstart/javascript.md";
 // tests/logins runs this page.
@@ -99,7 +99,7 @@ const FRAMEWORKS = {
   async Nest(context, code) {
     const flags = ["--strict", "--skipLibCheck", "--module", "nodenext", "--target", "es2022", "--types", "node",
       "--experimentalDecorators", "--ignoreConfig", write(YOURS, "yours.mts"), write(code, "nest.mts")];
-    execFileSync(process.execPath, [join(import.meta.dirname, "../node_modules/typescript/bin/tsc"), ...flags], { stdio: "inherit" });
+    execFileSync(process.execPath, [join(import.meta.dirname, "../../node_modules/typescript/bin/tsc"), ...flags], { stdio: "inherit" });
     const { AppModule, ConfiguredModule } = await import(pathToFileURL(join(folder, "nest.mjs")));
     const run = async (module) => served(context, (await (await NestFactory.create(module, { logger: false })).init()).getHttpServer());
     const app = await run(AppModule);

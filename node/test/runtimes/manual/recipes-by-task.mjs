@@ -4,10 +4,10 @@ import { execFileSync } from "node:child_process";
 import { createHmac } from "node:crypto";
 import { get } from "node:http";
 import { HttpException } from "@nestjs/common";
-import { readManual } from "../support/manual.mjs";
-import { until } from "../support/programs.mjs";
-import { seen, start, statuses } from "../support/servers.mjs";
-import { expectWarnings, warnings } from "../support/web-warnings.mjs";
+import { readManual } from "../../support/manual.mjs";
+import { until } from "../../support/programs.mjs";
+import { seen, start, statuses } from "../../support/servers.mjs";
+import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
 import { changed, configured, inline, paste, SITE_LIMIT, sectionOf } from "./pasted-recipes.mjs";
 import {
   adapted,

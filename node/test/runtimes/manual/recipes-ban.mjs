@@ -9,9 +9,9 @@ import { ManualClock, shared } from "ratelimit-rs";
 import * as fastify from "ratelimit-rs/fastify";
 import * as nest from "ratelimit-rs/nest";
 import { setClock } from "ratelimit-rs/testing";
-import { seen, served } from "../support/servers.mjs";
-import { addLongDeadlines } from "../support/time.mjs";
-import { expectWarnings } from "../support/web-warnings.mjs";
+import { seen, served } from "../../support/servers.mjs";
+import { addLongDeadlines } from "../../support/time.mjs";
+import { expectWarnings } from "../../support/web-warnings.mjs";
 import { changed, configured, inline, paste, recipeOf, SITE_LIMIT, sectionOf } from "./pasted-recipes.mjs";
 import { from, header, limits, next, passes, redis } from "./recipes.mjs";
 

@@ -5,9 +5,9 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { readManual } from "../support/manual.mjs";
-import { served } from "../support/servers.mjs";
-import { addLongDeadlines } from "../support/time.mjs";
+import { readManual } from "../../support/manual.mjs";
+import { served } from "../../support/servers.mjs";
+import { addLongDeadlines } from "../../support/time.mjs";
 import { behindProxy, folder } from "./recipes.mjs";
 
 export const RECIPE_PAGES = ["docs/guides/recipes.md", "docs/guides/proxies.md"];

@@ -4,12 +4,12 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { after, test } from "node:test";
-import { readManual } from "../support/manual.mjs";
-import { pagesOf } from "../support/pages.mjs";
-import { startFront } from "../support/redis-front.mjs";
-import { startRedis } from "../support/redis.mjs";
-import { startWorker } from "./workerd.mjs";
-import { addLongDeadlines } from "../support/time.mjs";
+import { readManual } from "../../support/manual.mjs";
+import { pagesOf } from "../../support/pages.mjs";
+import { startFront } from "../../support/redis-front.mjs";
+import { startRedis } from "../../support/redis.mjs";
+import { startWorker } from "../workerd.mjs";
+import { addLongDeadlines } from "../../support/time.mjs";
 
 const redis = await startRedis();
 const front = await startFront(redis.url);
@@ -45,7 +45,7 @@ test("a worker of the pages keeps limiting while Redis is down", async (context)
 });
 
 test("the guide has the binding and the migration of the example", () => {
-  const example = readFileSync(new URL("../../../examples/durable-object/wrangler.toml", import.meta.url), "utf8");
+  const example = readFileSync(new URL("../../../../examples/durable-object/wrangler.toml", import.meta.url), "utf8");
   const section = readManual("docs/guides/edge.md", "Durable Objects");
   const settings = example.slice(example.indexOf("compatibility_date"));
   assert.ok(section.blocks(["toml"])[0].includes(settings), `${section.name} lacks:\n${settings}`);

@@ -14,15 +14,15 @@ import Fastify from "fastify";
 import { Limiter, ManualClock } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit } from "ratelimit-rs/fastify";
-import { readManual } from "../support/manual.mjs";
-import { until } from "../support/programs.mjs";
-import { startRedis } from "../support/redis.mjs";
-import { startFront } from "../support/redis-front.mjs";
-import { served, statuses } from "../support/servers.mjs";
-import { addLongDeadlines } from "../support/time.mjs";
-import { expectWarnings } from "../support/web-warnings.mjs";
+import { readManual } from "../../support/manual.mjs";
+import { until } from "../../support/programs.mjs";
+import { startRedis } from "../../support/redis.mjs";
+import { startFront } from "../../support/redis-front.mjs";
+import { served, statuses } from "../../support/servers.mjs";
+import { addLongDeadlines } from "../../support/time.mjs";
+import { expectWarnings } from "../../support/web-warnings.mjs";
 
-const directory = join(import.meta.dirname, "node_modules/.migrating");
+const directory = join(import.meta.dirname, "../node_modules/.migrating");
 mkdirSync(directory, { recursive: true });
 after(() => rmSync(directory, { recursive: true, force: true }));
 

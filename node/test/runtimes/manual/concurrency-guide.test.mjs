@@ -7,13 +7,13 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { readManual } from "../support/manual.mjs";
-import { programOf } from "../support/pages.mjs";
-import { startRedis } from "../support/redis.mjs";
-import { served } from "../support/servers.mjs";
-import { addLongDeadlines } from "../support/time.mjs";
+import { readManual } from "../../support/manual.mjs";
+import { programOf } from "../../support/pages.mjs";
+import { startRedis } from "../../support/redis.mjs";
+import { served } from "../../support/servers.mjs";
+import { addLongDeadlines } from "../../support/time.mjs";
 
-const folder = join(import.meta.dirname, "node_modules/.concurrency-guide");
+const folder = join(import.meta.dirname, "../node_modules/.concurrency-guide");
 mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
 

@@ -9,14 +9,14 @@ import { pathToFileURL } from "node:url";
 import { transformSync } from "esbuild";
 import { Limiter, ManualClock } from "ratelimit-rs";
 import { setClock } from "ratelimit-rs/testing";
-import { readManual } from "../support/manual.mjs";
-import { startRedis } from "../support/redis.mjs";
-import { addLongDeadlines } from "../support/time.mjs";
+import { readManual } from "../../support/manual.mjs";
+import { startRedis } from "../../support/redis.mjs";
+import { addLongDeadlines } from "../../support/time.mjs";
 
 const HOUR_MS = 3_600_000;
 const REDIS = "redis://127.0.0.1:6379";
 
-const folder = join(import.meta.dirname, "node_modules/.guides");
+const folder = join(import.meta.dirname, "../node_modules/.guides");
 mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
