@@ -46,6 +46,8 @@ RELEASE_WITHOUT_LEASE_IDS = "3e9d6c8"
 WHEELS = '"$CARGO_TARGET_DIR/python/wheel"'
 INSTALL_WHEEL = f'"$BIN/python" -m pip install --quiet --force-reinstall --no-deps {WHEELS}/*.whl'
 
+PYTHON_WEB = "tests/web tests/manual/web"
+WITHOUT_PYTHON_WEB = "--ignore tests/web --ignore tests/manual/web"
 WEB_TABLE = '"$PYTHON" tests/web/run.py'
 RECOVERY_TABLE = '"$BIN/python" tests/recovery/run.py'
 OVER_C = ["go", "tomcat"]
@@ -139,7 +141,7 @@ if IS_RELEASE:
 
 # In each group the longest steps come first.
 TEST = {
-    "test-python": Step(pytest("--ignore tests/web"), "build-wheel", wants="redis-server openssl"),
+    "test-python": Step(pytest(WITHOUT_PYTHON_WEB), "build-wheel", wants="redis-server openssl"),
     "test-javascript": Step(node_test("fast"), "build-npm"),
     "test-redis": Step(ignored("needs redis", programs="store"), "build-store-tests", "redis-server openssl"),
     "test-core": Step(cargo_test("--test api --test allocation"), "build-native", follows="build-store-tests"),
@@ -166,7 +168,7 @@ REST = {
     ),
     "test-javascript-stores": Step(node_test("stores"), "build-npm", "redis-server postgresql"),
     "test-javascript-slow": Step(node_test("slow"), "build-npm"),
-    "test-python-web": Step(pytest("tests/web"), "build-wheel build-venv-all", wants="redis-server curl"),
+    "test-python-web": Step(pytest(PYTHON_WEB), "build-wheel build-venv-all", wants="redis-server curl"),
     "test-python-slow": Step(
         pytest("-m 'slow and not postgres'"), "build-wheel build-venv-all build-older", wants="redis-server"
     ),
@@ -274,7 +276,7 @@ REST = {
 NEWEST = {
     "test-python-newest": Step(
         f'BIN="$CARGO_TARGET_DIR/python/newest/bin"; "$BIN/python" --version; {INSTALL_WHEEL}\n'
-        + pytest("--ignore tests/web"),
+        + pytest(WITHOUT_PYTHON_WEB),
         "build-wheel build-newest-python",
         wants="redis-server openssl",
     ),
@@ -318,7 +320,7 @@ PLATFORMS = {
 }
 
 LATEST = {
-    "test-latest-python": with_latest(pytest("--all tests/web tests/pacing tests/stores/test_redis_through.py")),
+    "test-latest-python": with_latest(pytest(f"--all {PYTHON_WEB} tests/pacing tests/stores/test_redis_through.py")),
     "test-latest-javascript": with_latest(
         node_test(
             "fast/web fast/pacing stores/web stores/metrics stores/paced-fetch.test.mjs stores/redis-clients.test.mjs "
@@ -368,7 +370,7 @@ CHECK = {
     ),
     "check-python": Step(
         f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
-        "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
+        MYPYPATH=scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
         "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys tests/leases tests/peers/python
         "$BIN/ruff" check --quiet tests/databases tests/recovery tests/proxies tests/logins
         MYPYPATH=scripts:python/tests/startup "$BIN/mypy" --strict --follow-imports silent \

@@ -2,7 +2,8 @@
 
 import unittest
 
-from draw_algorithms import BURST_MS, PICTURE, POLICIES, ROOT, draw, replay
+import manual
+from draw_algorithms import BURST_MS, PICTURE, POLICIES, draw, replay
 
 
 class Picture(unittest.TestCase):
@@ -10,11 +11,11 @@ class Picture(unittest.TestCase):
         self.assertEqual(PICTURE.read_text(encoding="utf-8"), draw(), "run python3 scripts/draw_algorithms.py")
 
     def test_the_page_states_how_much_of_the_burst_each_algorithm_allows(self) -> None:
-        page = (ROOT / "docs/concepts.md").read_text(encoding="utf-8")
+        section = manual.page("docs/concepts.md").section("Algorithms")
         for name, policy in POLICIES.items():
             with self.subTest(name):
                 allowed = replay(policy).count_allowed(BURST_MS)
-                self.assertIn(f"| {name} | {allowed} of {len(BURST_MS)} |", page)
+                self.assertEqual(section.row(name)[1], f"{allowed} of {len(BURST_MS)}")
 
 
 if __name__ == "__main__":

@@ -9,13 +9,15 @@ import tempfile
 import unittest
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import manual
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 PREFIX = TARGET / "go" / "prefix"
 VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
-FENCE = re.compile(r"^```go\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SYNCTEST = '"testing/synctest"'
 # tests/web/test_recipes.py checks that the blocks with a router are copied into testdata/routers.
 USES_ROUTER = re.compile(r"\b(echo|gin)\.New\(")
@@ -53,9 +55,9 @@ def run(*command: str | Path, cwd: Path = HERE, **more: str) -> str:
     return done.stdout
 
 
-def programs(page: str) -> list[str]:
+def programs(page: manual.Markdown) -> list[str]:
     """Returns the programs in the Go blocks of a page. Blocks without a package are one program."""
-    blocks = [block for block in FENCE.findall(page) if SYNCTEST not in block and not USES_ROUTER.search(block)]
+    blocks = [block for block in page.blocks("go") if SYNCTEST not in block and not USES_ROUTER.search(block)]
     whole = [block for block in blocks if block.startswith("package ")]
     outside = [block for block in blocks if block.startswith("func ")]
     inside = [block for block in blocks if block not in whole + outside]
@@ -127,7 +129,7 @@ class GoModule(unittest.TestCase):
         print(run("go", "test", "-count=1", cwd=tests, **more))
 
     def test_a_program_uses_the_module_in_a_folder(self) -> None:
-        [first, *_] = programs((ROOT / "docs/languages/go.md").read_text())
+        [first, *_] = programs(manual.page("docs/languages/go.md"))
         folder = self.project(first)
         run("go", "mod", "edit", "-replace", f"ratelimit={HERE}", cwd=folder)
         run("go", "mod", "tidy", cwd=folder)
@@ -140,7 +142,7 @@ class GoModule(unittest.TestCase):
             self.assertEqual(run(folder / "static", LD_LIBRARY_PATH=""), "ok, 4 left\n")
 
     def test_a_program_uses_the_module_in_a_git_repository(self) -> None:
-        [first, *_] = programs((ROOT / "docs/languages/go.md").read_text())
+        [first, *_] = programs(manual.page("docs/languages/go.md"))
         folder = self.project(first)
         repository = folder / "repository"
         shutil.copytree(HERE, repository / "bindings/go")
@@ -167,7 +169,7 @@ class GoModule(unittest.TestCase):
         self.assertEqual(run("go", "run", ".", cwd=folder), "ok\n")
 
     def test_the_examples_of_the_pages_run(self) -> None:
-        pages = [text for page in ROOT.glob("docs/**/*.md") if FENCE.search(text := page.read_text())]
+        pages = [page for page in manual.pages("docs") if page.fences("go")]
         self.assertTrue(pages)
         for program in (program for page in pages for program in programs(page)):
             # web/recipes_test.go sends requests to the server, on a free port.
@@ -180,7 +182,7 @@ class GoModule(unittest.TestCase):
         if (go := newer_go()) is None:
             print("NOT RUN: the recipe for synctest, which needs Go 1.25, or micromamba and access to conda-forge")
             self.skipTest("Go is too old")
-        [recipe] = [block for block in FENCE.findall((ROOT / "docs/guides/tests.md").read_text()) if SYNCTEST in block]
+        recipe = manual.page("docs/guides/tests.md").block("go", containing=SYNCTEST)
         folder = self.project("package pacing")
         (folder / "pacing_test.go").write_text(recipe)
         # For a module of an earlier version, Go has timers that synctest rejects.

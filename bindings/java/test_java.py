@@ -11,6 +11,9 @@ import zipfile
 from pathlib import Path
 from xml.etree import ElementTree
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import manual
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
@@ -20,7 +23,6 @@ VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re
 JAR = LOCAL / f"ratelimit/ratelimit/{VERSION}/ratelimit-{VERSION}.jar"
 JAVA_21 = TARGET / "tools/jdk21/bin/java"
 POM = ElementTree.parse(HERE / "pom.xml")
-FENCE = re.compile(r"^```java\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 # Debian's packages are a repository for Maven. Without them Maven uses its own settings.
 DEBIAN = Path("/usr/share/maven-repo")
@@ -97,9 +99,8 @@ def maven(*arguments: str, cwd: Path = HERE) -> str:
     return run(*command, *arguments, cwd=cwd)
 
 
-def programs(page: str) -> dict[str, str]:
+def programs(blocks: list[str]) -> dict[str, str]:
     """Returns each block with a `main`, and one program from the rest. Its web blocks are compiled but not run."""
-    blocks = FENCE.findall(page)
     whole = {re.findall(r"class (\w+)", block)[0]: block for block in blocks if "void main(" in block}
     servlets = [block for block in blocks if "extends HttpServlet" in block]
     parts = [block for block in blocks if block not in [*whole.values(), *servlets]]
@@ -171,7 +172,7 @@ class JavaLibrary(unittest.TestCase):
         sources = folder / "src/main/java"
         sources.mkdir(parents=True)
         (folder / "pom.xml").write_text(PROJECT)
-        examples = programs("".join(page.read_text() for page in sorted(ROOT.glob("docs/**/*.md"))))
+        examples = programs([fence.code for page in manual.pages("docs") for fence in page.fences("java")])
         for name, text in examples.items():
             (sources / f"{name}.java").write_text(text)
         maven("compile", cwd=folder)

@@ -7,8 +7,12 @@ The programs of the page are in three languages and share one limit.
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import manual
 
 ROOT = Path(__file__).resolve().parents[2]
 # For each language of a code block: its folder, how to start a program, and what the blocks of a README leave out.
@@ -28,19 +32,15 @@ def run(language: str, program: str, folder: str) -> str:
     return subprocess.run(command, cwd=folder, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
-def blocks(language: str, page: str) -> list[str]:
-    return re.findall(rf"^```{language}\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
-
-
 def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         for name, _, _ in LANGUAGES.values():
             for wrapper in (ROOT / "examples" / name).glob("ratelimit.*"):
                 shutil.copy(wrapper, folder)
         for language, (name, _, before) in LANGUAGES.items():
-            [program] = blocks(language, f"examples/{name}/README.md")
+            program = manual.page(f"examples/{name}/README.md").block(language)
             run(language, before + program, folder)
-        page = {language: blocks(language, "docs/languages/other.md") for language in LANGUAGES}
+        page = {language: manual.page("docs/languages/other.md").blocks(language) for language in LANGUAGES}
         shutil.rmtree(f"{folder}/limits")
         said = [run(language, program, folder) for _ in range(3) for language in page for program in page[language]]
     assert said[:5] == ["ok\n"] * 5, said

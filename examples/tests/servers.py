@@ -8,7 +8,6 @@ A copy of the folder has a free port, no earlier counts, a higher limit and a lo
 
 import json
 import os
-import re
 import shutil
 import signal
 import socket
@@ -23,6 +22,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import manual
 from ports import free_port
 
 EXAMPLES = Path(__file__).resolve().parents[1]
@@ -56,7 +56,7 @@ def serve(name: str) -> Iterator[int]:
     port = free_port()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as temporary:
         service = copy(name, Path(temporary), port)
-        [command] = re.findall(r"```sh\n(.*?)```", (service / "README.md").read_text(), re.DOTALL)
+        command = manual.page(service / "README.md").block("sh")
         # The workers of nginx cannot read the installed library if the checkout is in a private directory.
         prefix = shutil.copytree(os.environ["RATELIMIT_PREFIX"], Path(temporary, "prefix"), symlinks=True)
         env = {**os.environ, "RATELIMIT_PREFIX": str(prefix)}

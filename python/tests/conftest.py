@@ -36,14 +36,15 @@ def pytest_configure() -> None:
 
 def pytest_ignore_collect(collection_path: Path) -> bool | None:
     # pytest does not ask about a path on its command line, so `pytest tests/web` fails without the packages.
-    if collection_path == HERE / "web" and not HAS_ALL_REQUIREMENTS:
+    if collection_path in (HERE / "web", HERE / "manual/web") and not HAS_ALL_REQUIREMENTS:
         return True
     return None
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     if not HAS_ALL_REQUIREMENTS and "tests/web" not in (config.option.ignore or []):
-        terminalreporter.write_line("NOT RUN: tests/web needs `pip install -r requirements-all.txt`", yellow=True)
+        message = "NOT RUN: tests/web and tests/manual/web need `pip install -r requirements-all.txt`"
+        terminalreporter.write_line(message, yellow=True)
 
 
 def pytest_collection_finish() -> None:

@@ -8,6 +8,9 @@ import subprocess
 import sys
 import unittest
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
+import manual
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
@@ -69,7 +72,7 @@ def libraries_of(path):
 
 def program_of_the_manual():
     """Returns the first C program in the manual."""
-    return re.search(r"^```c\n(.*?)^```$", (ROOT / "docs/languages/c.md").read_text(), re.MULTILINE | re.DOTALL)[1]
+    return manual.page("docs/languages/c.md").blocks("c")[0]
 
 
 class Install(unittest.TestCase):

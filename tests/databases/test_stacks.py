@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+import manual
 import processes
 import pytest
 from counting import POLICIES, Tally, attempts, new_name
@@ -189,8 +190,7 @@ def test_a_process_starts_without_its_database_and_creates_the_table_later(proje
 
 
 def program_of_guide(fence: str) -> str:
-    [program] = re.findall(rf"(?ms)^```{fence}\n(.*?)^```$", (ROOT / "docs/guides/own-database.md").read_text())
-    return program
+    return manual.page("docs/guides/own-database.md").section("SQLAlchemy or knex").block(fence)
 
 
 @on_mariadb

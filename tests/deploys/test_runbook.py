@@ -5,11 +5,13 @@ import re
 import shlex
 import subprocess
 import sys
+from pathlib import Path
 
-from processes import HERE, Processes, seconds, until
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import manual
+from processes import Processes, seconds, until
 
 NOW = seconds("2027-02-10 12:00:00")
-RUNBOOK = (HERE / "../../docs/guides/production.md").read_text().partition("\n## Runbook\n")[2]
 QUOTA = "(quota := shared('100/minute; 10000/month', name='quota', store=store{}))"
 
 
@@ -29,7 +31,8 @@ class Runbook(Processes):
         return subprocess.run(arguments, env=environment, capture_output=True, text=True)
 
     def test_each_command_prints_what_the_page_says(self):
-        sessions = re.findall(r"^\$ (.*)\n((?:[^$`].*\n)*)", RUNBOOK, re.MULTILINE)
+        runbook = manual.page("docs/guides/production.md").section("Runbook")
+        sessions = re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", "".join(runbook.blocks("text")), re.MULTILINE)
         self.assertGreater(len(sessions), 4)
         for url in [self.redis(self.time, "--appendonly", "yes")[1], f"file://{self.directory}/limits"]:
             worker = self.service(url)
@@ -62,8 +65,7 @@ class Runbook(Processes):
             self.assertEqual((done.returncode, "has several" in done.stderr), (0, True))
 
     def test_a_block_matches_only_the_exact_key(self):
-        page = (HERE / "../../docs/reference/cli.md").read_text().partition("A key is matched exactly.")[2]
-        ipv6_key, ipv4_network = re.findall(r"`([0-9a-f.:]+/\d+)`", page)
+        ipv6_key, ipv4_network = "2001:db8:1:2::/64", "203.0.113.0/24"
         url = f"file://{self.directory}/limits"
         worker = self.service(url)
         worker("quota.check('acme')")

@@ -8,30 +8,29 @@ import re
 import shlex
 import shutil
 import subprocess
+import sys
 import tempfile
 import textwrap
 import unittest
 from http.client import HTTPConnection
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import manual
+
 ROOT = Path(__file__).resolve().parents[2]
 CRATES = {"ratelimit-any": ROOT / "stores/any", "ratelimit-tower": ROOT / "bindings/tower"}
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "rust-projects"
 
 
-def blocks(page: str, heading: str, info: str) -> list[str]:
-    """Returns the code blocks of one kind, from a heading of a page on."""
-    _, section = (ROOT / page).read_text().split(f"# {heading}\n")
-    return re.findall(rf"^```{info}\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
-
-
 def examples(crate: Path) -> list[str]:
     """Returns the code blocks of a crate's README and doc comments, with their fences."""
-    readme = re.findall(r"^```rust\n(.*?)^```$", (crate / "README.md").read_text(), re.MULTILINE | re.DOTALL)
+    readme = manual.page(crate / "README.md").blocks("rust")
     found = [f"```\n{code}Ok::<(), Box<dyn std::error::Error>>(())\n```" for code in readme]
     for source in sorted(crate.glob("src/**/*.rs")):
         comments = "\n".join(re.findall(r"^ *//[/!] ?(.*)$", source.read_text(), re.MULTILINE))
-        found += re.findall(r"^```.*?^```$", comments, re.MULTILINE | re.DOTALL)
+        for fence in manual.Markdown(str(source), comments).fences():
+            found.append(f"```{fence.language}\n{fence.code}```")
     # The project has no features, and always enables those that the examples need.
     return [re.sub(r"#\[cfg\(feature = .*?\)\]", "", example) for example in found]
 
@@ -70,7 +69,7 @@ class Projects(unittest.TestCase):
         return TARGET / "debug/application"
 
     def run_examples_of(self, name: str) -> None:
-        self.add(blocks(f"{CRATES[name]}/README.md", name, "sh")[0])
+        self.add(manual.page(CRATES[name] / "README.md").blocks("sh")[0])
         found = examples(CRATES[name])
         self.assertGreater(len(found), 3)
         (self.project / "src/examples.md").write_text("\n\n".join(found))
@@ -85,8 +84,8 @@ class Projects(unittest.TestCase):
         self.run_examples_of("ratelimit-tower")
 
     def test_own_rustls_panics_only_with_a_network_store_and_without_install_default(self) -> None:
-        page = ("docs/languages/rust.md", "If your program uses rustls")
-        program, panic = blocks(*page, "rust,ignore")[0], blocks(*page, "text")[0]
+        section = manual.page("docs/languages/rust.md").section("If your program uses rustls")
+        program, panic = section.blocks("rust,ignore")[0], section.blocks("text")[0]
         unprepared = re.sub(r".*install_default.*", "", program)
         self.add("cargo add rustls@0.23\ncargo add ratelimit-any --no-default-features --features folder")
         subprocess.run([self.build(unprepared)], check=True)
@@ -95,9 +94,9 @@ class Projects(unittest.TestCase):
         subprocess.run([self.build(program)], check=True)
 
     def test_actix_web_denies_the_sixth_request(self) -> None:
-        page = ("docs/guides/migrating-rust.md", "Coming from actix-governor")
-        self.add(blocks(*page, "sh")[0])
-        command = [str(self.build(blocks(*page, "rust,ignore")[0])), "127.0.0.1:0"]
+        section = manual.page("docs/guides/migrating-rust.md").section("Coming from actix-governor")
+        self.add(section.blocks("sh")[0])
+        command = [str(self.build(section.blocks("rust,ignore")[0])), "127.0.0.1:0"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
             try:
                 assert server.stdout is not None

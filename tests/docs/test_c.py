@@ -5,17 +5,18 @@ as `static` comes first, all else is the body of `main`, in order.
 """
 
 import os
-import re
 import subprocess
 import sys
 import unittest
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import manual
+
 ROOT = Path(__file__).resolve().parents[2]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 
-FENCE = re.compile(r"^```c\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic"]
 FRAMEWORKS = "-framework Security -framework CoreFoundation -framework SystemConfiguration"
 SYSTEM = f"-liconv {FRAMEWORKS}" if sys.platform == "darwin" else "-lpthread -ldl -lm"
@@ -23,7 +24,7 @@ SYSTEM = f"-liconv {FRAMEWORKS}" if sys.platform == "darwin" else "-lpthread -ld
 
 def programs(page):
     """Returns the programs in the C blocks of a page."""
-    blocks = FENCE.findall(page)
+    blocks = [fence.code for fence in page.fences("c")]
     whole = [block for block in blocks if "int main(" in block]
     before, body = [], []
     for block in blocks:
@@ -36,15 +37,8 @@ def programs(page):
     return whole + (["\n".join([*before, "int main(void) {", *body, "return 0;", "}", ""])] if body else [])
 
 
-def pages():
-    listed = subprocess.run(
-        ["git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md"],
-        cwd=ROOT,
-        check=True,
-        capture_output=True,
-        text=True,
-    )
-    return [page for page in listed.stdout.splitlines() if (ROOT / page).exists()]
+def programs_in(text):
+    return programs(manual.Markdown("example", text))
 
 
 def run(*command):
@@ -69,16 +63,16 @@ class PagesOfC(unittest.TestCase):
 
     def test_the_c_of_every_page_compiles_and_runs_to_its_end(self):
         tried = []
-        for page in pages():
-            for number, text in enumerate(programs((ROOT / page).read_text())):
-                with self.subTest(page=page):
-                    run(self.build(f"{page.replace('/', '-').removesuffix('.md')}-{number}", text))
-                tried.append(page)
+        for page in manual.pages():
+            for number, text in enumerate(programs(page)):
+                with self.subTest(page=page.name):
+                    run(self.build(f"{page.name.replace('/', '-').removesuffix('.md')}-{number}", text))
+                tried.append(page.name)
         self.assertLessEqual({"README.md", "docs/languages/c.md"}, set(tried))
         print(f"{len(tried)} C programs of pages were run")
 
     def test_an_assertion_that_does_not_hold_fails(self):
-        [text] = programs("```c\n#include <assert.h>\nassert(1 == 2);\n```\n")
+        [text] = programs_in("```c\n#include <assert.h>\nassert(1 == 2);\n```\n")
         built = self.build("wrong", text)
         with self.assertRaisesRegex(AssertionError, "1 == 2"):
             run(built)
@@ -86,12 +80,12 @@ class PagesOfC(unittest.TestCase):
     def test_blocks_of_a_page_are_one_program(self):
         page = "```c\n#include <x.h>\nint a;\n```\n\n```c\nstatic int f(void);\n```\n\n```c\na = f();\n```\n"
         expected = "#include <x.h>\nstatic int f(void);\nint main(void) {\nint a;\na = f();\nreturn 0;\n}\n"
-        self.assertEqual(programs(page), [expected])
-        self.assertEqual(programs("```console\n$ ls\n```\n"), [])
+        self.assertEqual(programs_in(page), [expected])
+        self.assertEqual(programs_in("```console\n$ ls\n```\n"), [])
 
     def test_a_block_with_a_main_is_a_program(self):
         whole = "int main(void) { return 0; }\n"
-        self.assertEqual(programs(f"```c\n{whole}```\n"), [whole])
+        self.assertEqual(programs_in(f"```c\n{whole}```\n"), [whole])
 
 
 if __name__ == "__main__":

@@ -8,21 +8,23 @@ import doctest
 import os
 import re
 import subprocess
+import sys
 import unittest
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import manual
 
 ROOT = Path(__file__).resolve().parents[2]
 
 # What runs these tests cannot be run by them.
 NOT_RUN = {"make test": "runs this very test", "make check": "the other half of the gate"}
 
-FENCE = re.compile(r"^```console\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-
 
 def sessions(page):
     """Splits the console blocks of a page into pairs of a command and what it should print."""
-    for block in FENCE.findall(page):
-        for part in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
+    for fence in page.fences("console"):
+        for part in re.split(r"^\$ ", fence.code, flags=re.MULTILINE)[1:]:
             command, output = re.split(r"(?<!\\)\n", part, maxsplit=1)
             yield command, output
 
@@ -52,12 +54,6 @@ def environment():
     return {**outer, "PATH": f"{built}:{os.environ['PATH']}", "RATELIMIT_BUILT": str(built), "NO_COLOR": "1"}
 
 
-def pages():
-    listed = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md"]
-    names = subprocess.run(listed, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
-    return [name for name in sorted(set(names)) if (ROOT / name).exists()]
-
-
 def setUpModule():
     # Pages write what they make to target, which is not there if Cargo was told to build elsewhere.
     (ROOT / "target").mkdir(exist_ok=True)
@@ -66,12 +62,12 @@ def setUpModule():
 class Pages(unittest.TestCase):
     def test_every_console_block_prints_what_its_page_says(self):
         run = 0
-        for name in pages():
-            for command, expected in sessions((ROOT / name).read_text(encoding="utf-8")):
+        for page in manual.pages():
+            for command, expected in sessions(page):
                 if command in NOT_RUN:
                     continue
                 run += 1
-                with self.subTest(page=name, command=command):
+                with self.subTest(page=page.name, command=command):
                     self.assertIsNone(difference(command, expected))
         print(f"ran {run} commands of the pages")
         self.assertGreater(run, 0)
@@ -79,7 +75,7 @@ class Pages(unittest.TestCase):
 
 class Itself(unittest.TestCase):
     def test_blocks_are_split_into_commands_and_what_they_print(self):
-        page = "```console\n$ one\n$ two a\nx\ny\n```\ntext\n```sh\n$ three\n```\n"
+        page = manual.Markdown("example", "```console\n$ one\n$ two a\nx\ny\n```\ntext\n```sh\n$ three\n```\n")
         self.assertEqual(list(sessions(page)), [("one", ""), ("two a", "x\ny\n")])
 
     def test_output_that_differs_is_a_difference(self):

@@ -5,7 +5,6 @@ tells the reader to make. The files in servers/ only mount it.
 """
 
 import os
-import re
 import shlex
 import shutil
 import subprocess
@@ -14,7 +13,7 @@ from pathlib import Path
 
 from deadlines import LONG_MS
 from frameworks import JARS
-from manual import block, changed, section
+from guides import block, changed, section
 from tools import ROOT, TARGET
 
 HERE = Path(__file__).parent
@@ -25,9 +24,7 @@ Command = list[str | Path]
 
 def inline(title: str, start: str) -> list[str]:
     """Returns the pieces of code in a section's text that begin so."""
-    found = re.findall(f"`({re.escape(start)}[^`]*)`", section(GUIDE, title))
-    assert found, f"{title} has no code that begins with {start}"
-    return found
+    return section(GUIDE, title).inlines(start)
 
 
 def example(path: str) -> str:

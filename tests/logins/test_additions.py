@@ -2,8 +2,8 @@
 
 import subprocess
 
+from guides import block, changed
 from hooks import EVERY_ATTEMPT, REFUNDING, TWO_CALLS
-from manual import block, changed
 from passwords import RIGHT, WRONG
 from tools import TARGET
 from users import DENIED, REJECTED, WELCOME, each_of

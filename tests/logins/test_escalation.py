@@ -1,7 +1,7 @@
 """The guide's escalating lockout, on a manual clock."""
 
 import pytest
-from manual import block, changed
+from guides import block, changed
 from passwords import RIGHT, WRONG
 from ratelimit import ManualClock, RateLimited
 from ratelimit.testing import clear_limits, use_clock

@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 import pytest
+from guides import block
 from hooks import TWO_CALLS
-from manual import block
 from passwords import RIGHT, WRONG
 from programs import JAVA, example
 from users import DENIED, REJECTED, WELCOME, each_of

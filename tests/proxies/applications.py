@@ -1,7 +1,7 @@
 """Adds the recipes' site limit, denylist and ban to the login guide's application, and a route that returns the key."""
 
 from deadlines import LONG_MS
-from manual import Setting, block, changed
+from guides import Setting, block, changed
 
 BANNED = "127.0.0.9"
 DENYLISTED = "127.0.1.7"

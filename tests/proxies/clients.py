@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from http.client import HTTPConnection
 from ipaddress import IPv4Address
 
-from manual import Setting
+from guides import Setting
 from services import NAMES
 
 Headers = list[tuple[str, str]]

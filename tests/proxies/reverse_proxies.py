@@ -2,7 +2,7 @@
 
 from contextlib import AbstractContextManager
 
-from manual import BALANCER, block, changed
+from guides import BALANCER, block, changed
 from services import Ports
 
 from databases import running

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from applications import in_express, in_fastapi
-from manual import SETTINGS, Setting
+from guides import SETTINGS, Setting
 from tools import ROOT
 
 from databases import running

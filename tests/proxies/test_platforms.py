@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 from applications import BANNED, DENYLISTED, LOGIN_LIMIT
 from clients import Headers, Response, forged_headers, new_address, send
-from manual import BALANCER, OWN_PROXY, SETTINGS
+from guides import BALANCER, OWN_PROXY, SETTINGS
 from services import Ports
 
 FOR = "x-forwarded-for"

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from applications import BANNED, DENYLISTED, LOGIN_LIMIT, SITE_LIMIT
 from clients import Response, forged_headers, new_address, send
-from manual import BALANCER, OWN_PROXY, SETTINGS
+from guides import BALANCER, OWN_PROXY, SETTINGS
 from reverse_proxies import caddy, haproxy, nginx
 from services import Ports
 

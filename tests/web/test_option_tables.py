@@ -1,9 +1,13 @@
 """The pages of Rust, Go and Java list exactly the middleware options that their sources have."""
 
 import re
+import sys
 import unittest
 
 from frameworks import ROOT
+
+sys.path.append(str(ROOT / "scripts"))
+import manual
 
 
 def found(path: str, pattern: str, within: str = r"(.*)") -> set[str]:
@@ -13,7 +17,8 @@ def found(path: str, pattern: str, within: str = r"(.*)") -> set[str]:
 
 
 def documented(language: str) -> set[str]:
-    cells = found(f"docs/languages/{language}.md", r"^\| (`.*?) \|", r"\n## Middleware options\n(.*?)(?:\n## |$)")
+    rows = manual.page(f"docs/languages/{language}.md").section("Middleware options").rows()
+    cells = [row[0] for row in rows if row[0].startswith("`")]
     return set(re.findall(r"\w+", " ".join(cells)))
 
 

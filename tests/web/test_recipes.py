@@ -1,27 +1,31 @@
 """The recipes for compiled languages are copied into tests that send requests to them. The copies must not differ."""
 
 import re
+import sys
 import unittest
 
 from frameworks import ROOT
 
+sys.path.append(str(ROOT / "scripts"))
+import manual
+
 # A page, the heading of its part about the web, the language, and the file with the copies.
 COPIES = [
-    ("docs/languages/go.md", "## Web servers", "go", "bindings/go/web/recipes_test.go"),
-    ("docs/languages/go.md", "## Echo, gin and chi", "go", "bindings/go/testdata/routers/recipes_test.go"),
+    ("docs/languages/go.md", "Web servers", "go", "bindings/go/web/recipes_test.go"),
+    ("docs/languages/go.md", "Echo, gin and chi", "go", "bindings/go/testdata/routers/recipes_test.go"),
     (
         "docs/languages/java.md",
-        "## Web servers",
+        "Web servers",
         "java",
         "bindings/java/src/test/java/ratelimit/web/RateLimitFilterTest.java",
     ),
-    ("docs/languages/rust.md", "## Web servers", "rust", "bindings/tower/tests/server/recipes.rs"),
-    ("docs/languages/go.md", "## Coming from x/time/rate", "go", "bindings/go/migrating_test.go"),
+    ("docs/languages/rust.md", "Web servers", "rust", "bindings/tower/tests/server/recipes.rs"),
+    ("docs/languages/go.md", "Coming from x/time/rate", "go", "bindings/go/migrating_test.go"),
 ]
 # A page, the heading of its migration table, and the file that runs the calls in its second column.
 MIGRATIONS = [
-    ("docs/languages/go.md", "## Coming from x/time/rate", "bindings/go/migrating_test.go"),
-    ("docs/languages/java.md", "## Coming from Bucket4j", "bindings/java/src/test/java/ratelimit/MigratingTest.java"),
+    ("docs/languages/go.md", "Coming from x/time/rate", "bindings/go/migrating_test.go"),
+    ("docs/languages/java.md", "Coming from Bucket4j", "bindings/java/src/test/java/ratelimit/MigratingTest.java"),
 ]
 # A test has its own imports, and listens on a free port.
 IGNORED = re.compile(r"(^|\s)///? .*|^use .*|^.*ListenAndServe.*", re.MULTILINE)
@@ -32,22 +36,17 @@ def code_of(text: str) -> str:
     return re.sub(r",(?=[)}\]])", "", "".join(IGNORED.sub("", text).split()))
 
 
-def section(page: str, heading: str) -> str:
-    return (ROOT / page).read_text("utf-8").split(f"\n{heading}\n")[1].split("\n## ")[0]
-
-
 class Recipes(unittest.TestCase):
     def test_each_recipe_is_in_a_test(self) -> None:
         for page, heading, language, test in COPIES:
-            recipes = re.findall(rf"```{language}\n(.*?)```", section(page, heading), re.DOTALL)
-            self.assertTrue(recipes, f"{page} has no recipe under {heading}")
+            recipes = manual.page(page).section(heading).blocks(language)
             tested = code_of((ROOT / test).read_text("utf-8"))
             for recipe in recipes:
                 self.assertTrue(code_of(recipe) in tested, f"copy this recipe of {page} into {test}:\n{recipe}")
 
     def test_each_call_of_a_migration_table_is_in_a_test(self) -> None:
         for page, heading, test in MIGRATIONS:
-            cells = re.findall(r"^\| .* \| (.*) \|$", section(page, heading), re.MULTILINE)
+            cells = [row[-1] for row in manual.page(page).section(heading).rows()]
             calls = re.findall("`(.*?)`", " ".join(cells))
             self.assertTrue(calls, f"{page} has no table under {heading}")
             tested = code_of((ROOT / test).read_text("utf-8"))

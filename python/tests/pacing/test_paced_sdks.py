@@ -2,13 +2,12 @@
 
 import asyncio
 import inspect
-import re
 import socket
 import sys
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
+import manual
 import pytest
 from conftest import Redis
 from paced_api import Api, serve
@@ -19,8 +18,7 @@ from ratelimit.httpx import AsyncPacedTransport, PacedTransport
 # The tests import the SDKs themselves: only requirements-all.txt has them, and the import takes seconds.
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).parents[3]
-GUIDE = "\n".join(re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs/guides/pacing.md").read_text(), re.M | re.S))
+GUIDE = manual.page("docs/guides/pacing.md").program("python")
 
 
 @pytest.fixture

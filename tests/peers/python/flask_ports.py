@@ -3,7 +3,7 @@
 from functools import partial
 
 from flask import Blueprint, g, request
-from ports import LONG, SHORT, Port, identify, quoted, run_example
+from ports import GUIDE, LONG, SHORT, Port, identify, run_example
 from traffic import call_wsgi
 
 DEFAULT = 'shop.config["RATELIMIT_DEFAULT"] = '
@@ -95,7 +95,7 @@ def optional_login_before():
 
 def optional_login_after(setting, **options):
     app, limits = after({f'{DEFAULT}"sliding 100/minute"': ""})
-    replacement = quoted(rf"\| `{setting}` \| `(limits\.limit.*)` \|")
+    replacement = GUIDE.section("Keep counting wrong credentials").row(f"`{setting}`")[1].strip("`")
     exec(replacement, {"shop": app, "limits": limits, "policy": f"sliding {LONG}"})
     app.before_request(authenticate)
     return serve(app, limits.limit(f"sliding {SHORT}", name="user", key=lambda: g.user, **options).flask)

@@ -3,7 +3,7 @@
 Each starts as the guide's own example, so it has the options that a reader would copy.
 """
 
-import re
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -13,7 +13,10 @@ from unittest import mock
 from ratelimit.testing import ManualClock, clear_limits, use_clock
 from traffic import Message, Reply
 
-GUIDE = (Path(__file__).parents[3] / "docs/guides/migrating-python.md").read_text("utf-8")
+sys.path.append(str(Path(__file__).resolve().parents[3] / "scripts"))
+import manual
+
+GUIDE = manual.page("docs/guides/migrating-python.md")
 SHORT, LONG = "5/minute", "50/hour"
 BURST = 60
 """More requests than `LONG` allows."""
@@ -38,8 +41,7 @@ class Port(NamedTuple):
 
 def run_example(library: str, fence: str, edits: dict[str, str] | None = None) -> dict[str, Any]:
     """Runs the first block with this fence in the library's section, and returns the names that it defines."""
-    section = GUIDE.split(f"\n## Coming from {library}\n")[1]
-    code = re.findall(f"^```{fence}\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)[0]
+    code = GUIDE.section(f"Coming from {library}").blocks(fence)[0]
     for old, new in (edits or {}).items():
         if old not in code:
             raise LookupError(f"the example for {library} has no {old!r}")
@@ -47,14 +49,6 @@ def run_example(library: str, fence: str, edits: dict[str, str] | None = None) -
     names = {"__name__": __name__}
     exec(code, names)
     return names
-
-
-def quoted(pattern: str) -> str:
-    """Returns the code that the pattern's group finds in the guide."""
-    found = re.search(pattern, GUIDE)
-    if found is None:
-        raise LookupError(f"the guide has no {pattern!r}")
-    return found[1]
 
 
 def identify(headers: Any) -> str:

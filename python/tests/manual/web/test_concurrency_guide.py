@@ -1,26 +1,24 @@
 """The examples of the concurrency guide that need requests or a store failure. The code is read from the page."""
 
 import asyncio
-import re
 from collections.abc import AsyncIterator
-from pathlib import Path
 from typing import Any
 
 import httpx
+import manual
 import pytest
 from conftest import PATIENCE_S, Redis
 from fastapi import Depends, Request
 
 from ratelimit import Concurrency, RateLimited
 
-PAGE = Path(__file__).parents[3] / "docs/guides/concurrency.md"
-FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+PAGE = manual.page("docs/guides/concurrency.md")
 
 
 @pytest.fixture
 def page(own_redis: Redis) -> dict[str, Any]:
     """Runs the page, and returns the names that it defines."""
-    program = "\n".join(FENCE.findall(PAGE.read_text("utf-8"))).replace("redis://localhost:6379", own_redis.url)
+    program = PAGE.program("python").replace("redis://localhost:6379", own_redis.url)
     names: dict[str, Any] = {"__name__": "page"}
     exec(program, names)
     return names

@@ -4,13 +4,12 @@ A `py` block uses the other library, and a `python` block uses ours. Each runs o
 """
 
 import asyncio
-import re
 import uuid
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import fastapi
+import manual
 import pytest
 from django.core.cache import cache
 from django.http import HttpResponse
@@ -23,8 +22,7 @@ from rest_framework.views import APIView
 from ratelimit import ManualClock, RateLimitException
 from ratelimit.web import RateLimit
 
-PAGE = (Path(__file__).parents[3] / "docs/guides/migrating-python.md").read_text("utf-8")
-SECTIONS = {section.partition("\n")[0]: section for section in PAGE.split("\n## ")}
+PAGE = manual.page("docs/guides/migrating-python.md")
 BEFORE, AFTER = "py", "python"
 # Other tests run the same page, and memory:// shares counters by name.
 OWN_COUNTERS = {"prefix": "migrating"}
@@ -33,7 +31,7 @@ before_and_after = pytest.mark.parametrize("fence", [BEFORE, AFTER], ids=["befor
 
 def run(title: str, fence: str = AFTER) -> dict[str, Any]:
     """Returns the names that a section's blocks define. Their minutes become days, so that no window ends in a test."""
-    code = "".join(re.findall(f"^```{fence}\n(.*?)^```$", SECTIONS[title], re.MULTILINE | re.DOTALL))
+    code = PAGE.section(title).program(fence)
     names = {"__name__": "page"}
     exec(code.replace('/minute"', '/day"').replace('/m"', '/d"'), names)
     return names
@@ -108,9 +106,8 @@ def test_the_throttles_of_rest_framework(fence: str) -> None:
 
 
 def test_a_rate_and_a_cache_key_of_rest_framework() -> None:
-    [policy] = re.findall(r'DEFAULT_THROTTLE_RATES.* becomes `"(.*)"`', PAGE)
-    [view] = re.findall("The view is `(.*)`", PAGE)
-    limit = RateLimit(policy, key=eval(f"lambda request: {view}.kwargs['shop']"), clock=ManualClock())
+    view = PAGE.inline("request.parser_context")
+    limit = RateLimit("sliding 100/min", key=eval(f"lambda request: {view}.kwargs['shop']"), clock=ManualClock())
 
     class View(APIView):
         throttle_classes = (limit.drf,)
@@ -138,9 +135,10 @@ def test_a_rate_and_a_cache_key_of_rest_framework() -> None:
 )
 def test_the_throttles_of_ninja(fence: str, url: str, has_token: bool, expected: list[int]) -> None:
     names = vars(throttling) | run("Coming from REST framework or Django Ninja throttles")
-    rows = re.findall(r"^\| `(\w+RateThrottle\(.*)` \| `(.*)` \|$", PAGE, re.MULTILINE)
+    section = PAGE.section("Port the throttles of Ninja")
+    rows = [(old.strip("`"), new.strip("`")) for old, new in section.rows() if "RateThrottle(" in old]
     guests, auth = (eval(old if fence == BEFORE else new, names) for old, new in rows)
-    [key] = re.findall("whose `key` returns `(.*)`", PAGE)
+    key = section.inline("str(request.user")
     by_user = type("ByUser", (names["Throttle"],), {"key": eval(f"lambda _, request: {key}", names)})
     user = throttling.UserRateThrottle("3/h") if fence == BEFORE else by_user("sliding 3/h", "user")
 

@@ -1,14 +1,10 @@
 """An example that passes a store also says what happens when it fails, in every language. The default fails open."""
 
 import re
-import subprocess
-from pathlib import Path
 
+import manual
 import pytest
 
-ROOT = Path(__file__).parents[3]
-LISTED = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md"]
-FENCE = re.compile(r"^ *```(\w*)[^\n]*\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 # The migration guides fence the code of other libraries as `py`, `javascript` or `typescript`.
 NOT_OURS = {"", "text", "console", "sh", "py", "javascript", "typescript"}
 COMMENT = re.compile(r"(?:^|\s)(?:#|//|--) .*", re.MULTILINE)
@@ -39,14 +35,14 @@ def fails_open(block: str) -> bool:
 
 
 def test_each_example_with_a_store_sets_on_store_error() -> None:
-    pages = subprocess.run(LISTED, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
-    assert "docs/guides/login.md" in pages
+    pages = manual.pages()
+    assert "docs/guides/login.md" in [page.name for page in pages]
     faults = [
-        f"{page}:\n{block}"
+        f"{page.name}:{fence.line}:\n{fence.code}"
         for page in pages
-        if page not in EXEMPT and (ROOT / page).exists()
-        for language, block in FENCE.findall((ROOT / page).read_text("utf-8"))
-        if language not in NOT_OURS and fails_open(block)
+        if page.name not in EXEMPT
+        for fence in page.fences()
+        if fence.language not in NOT_OURS and fails_open(fence.code)
     ]
     assert not faults, "\n".join(faults)
 

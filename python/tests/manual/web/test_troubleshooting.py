@@ -9,9 +9,9 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from pathlib import Path
 from typing import Any
 
+import manual
 import pytest
 from conftest import Redis
 from flask import Flask
@@ -22,15 +22,14 @@ from werkzeug.serving import make_server
 import ratelimit
 from ratelimit.web import RateLimit, by_ip
 
-DOCS = Path(__file__).parents[3] / "docs"
-PAGE = (DOCS / "guides/troubleshooting.md").read_text("utf-8")
-COMMANDS = re.findall(r"^```sh\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL)
+DOCS = manual.ROOT / "docs"
+PAGE = manual.page("docs/guides/troubleshooting.md")
 POLICY = "sliding 5/minute"
 
 
 def run(start: str, shown: str, address: str) -> str:
     """Runs the page's command that begins so, with the address of the test's server, and returns its output."""
-    [command] = [command for command in COMMANDS if command.startswith(start)]
+    command = PAGE.block("sh", containing=start)
     assert shown in command
     script = 'ratelimit() { "$PYTHON" -m ratelimit "$@"; }\n' + command.replace(shown, address)
     # Without the rest of the environment, curl uses no proxy.
@@ -86,12 +85,12 @@ def dead_store() -> Iterator[str]:
 
 
 def assert_quoted(text: str, output: str) -> None:
-    assert f"`{text}`" in PAGE
+    assert text in PAGE.inlines(text)
     assert text in output
 
 
 def test_a_limit_that_works_counts_down() -> None:
-    assert f"```text\n{curl(limited())}```" in PAGE
+    assert curl(limited()) == PAGE.section("Nobody is limited").block("text")
 
 
 @pytest.mark.parametrize(

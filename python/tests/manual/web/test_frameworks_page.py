@@ -22,7 +22,7 @@ from recipe_site import Site
 from recipe_site import site as site
 from rest_framework.generics import ListAPIView
 from rest_framework.views import APIView
-from test_recipes import FENCE, WEB, Page
+from test_recipes import WEB, Page
 
 import ratelimit
 from ratelimit.testing import route_limits, use_clock
@@ -91,7 +91,7 @@ def view(request): return HttpResponse()
 
 
 def test_limits_in_several_files(site: Site, redis: Redis, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    group, rest = (block for block in FENCE.findall(site.page.text) if block.startswith("# shop/limits.py"))
+    group, rest = site.page.source.blocks("python", containing="# shop/limits.py")
     if site.framework == "django":
         group = "from ratelimit.web.django import limits\n"
     shared_file = re.sub(" +store=.*\n", "", group) + rest.partition("# At startup")[0]

@@ -1,9 +1,8 @@
 """Reads code blocks and the table of platforms from the guides."""
 
-import re
 from dataclasses import dataclass
 
-from tools import ROOT
+import manual
 
 BALANCER = "127.0.0.2"
 """The address from which a platform or an earlier load balancer connects."""
@@ -17,15 +16,12 @@ class Setting:
     forwarding_field: str
 
 
-def section(page: str, title: str) -> str:
-    sections = re.split(r"(?m)^##+ ", (ROOT / "docs/guides" / page).read_text("utf-8"))
-    [found] = [text for text in sections if text.startswith(f"{title}\n")]
-    return str(found)
+def section(page: str, title: str) -> manual.Markdown:
+    return manual.page(f"docs/guides/{page}").section(title, subsections=False)
 
 
 def block(page: str, title: str, language: str) -> str:
-    [found] = re.findall(rf"(?ms)^```{language}\n(.*?)^```$", section(page, title))
-    return str(found)
+    return section(page, title).block(language)
 
 
 def changed(code: str, replacements: dict[str, str]) -> str:
@@ -38,10 +34,9 @@ def changed(code: str, replacements: dict[str, str]) -> str:
 
 def read_settings() -> dict[str, Setting]:
     """Returns the setting of each platform that needs one."""
-    _, *rows = re.findall(r"(?m)^\| (.*)\|$", section("proxies.md", "Find your platform"))
     settings = {}
-    for row in rows:
-        platform, proxies, header, _ = (cell.strip(" `") for cell in row.split("|"))
+    for row in section("proxies.md", "Find your platform").rows():
+        platform, proxies, header, _ = (cell.strip("`") for cell in row)
         if proxies == "its networks":
             proxies = repr([BALANCER])
         if proxies != "not set":

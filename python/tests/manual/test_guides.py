@@ -1,14 +1,13 @@
 """The recipes for plans, pacing and parallel tests do what their guides say. The code is read from the pages."""
 
 import asyncio
-import re
 from collections import defaultdict
 from datetime import timedelta
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
+import manual
 import pytest
 from conftest import Redis
 from freezegun import freeze_time
@@ -17,15 +16,12 @@ from interpreter import said
 from ratelimit import Limiter
 from ratelimit.testing import ManualClock, use_clock
 
-GUIDES = Path(__file__).parents[3] / "docs/guides"
 # What earlier sections of the pages import.
 IMPORTS = "import httpx\nimport ratelimit\nfrom ratelimit.web import RateLimit\n"
-FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 
 def code_of(page: str, heading: str) -> str:
-    section = (GUIDES / page).read_text("utf-8").split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    return "\n".join(FENCE.findall(section))
+    return manual.page(f"docs/guides/{page}").section(heading).program("python")
 
 
 def recipe(page: str, heading: str, edit: tuple[str, str] = ("", "")) -> dict[str, Any]:

@@ -11,12 +11,13 @@ from typing import Any
 from unittest import mock
 
 import flask
+import manual
 import pytest
 from fastapi import HTTPException
 from interfaces import call, passed
 from pasted_recipes import Change, Recipe, paste
 from pasted_recipes import recipe as recipe
-from test_recipes import FENCE, LOGIN, MIGRATING, PLANS, ROOT, WEB, Page
+from test_recipes import LOGIN, MIGRATING, PLANS, WEB, Page
 
 import ratelimit
 from ratelimit.web import Limits, RateLimit
@@ -51,7 +52,7 @@ def down(request: pytest.FixtureRequest) -> Iterator[Outage]:
 
 def run(page: str, marker: str, **names: Any) -> dict[str, Any]:
     """Runs the block that has `marker` without its assertions, which expect a healthy store. Returns its names."""
-    [block] = [block for block in FENCE.findall((ROOT / "docs" / page).read_text("utf-8")) if marker in block]
+    block = manual.page(f"docs/{page}").block("python", containing=marker)
     exec(compile(block, page, "exec", optimize=1), names)
     return names
 

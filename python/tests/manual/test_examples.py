@@ -5,11 +5,11 @@ import doctest
 import inspect
 import re
 import runpy
-import subprocess
 from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
+import manual
 import pytest
 from conftest import PATIENCE_S
 from django.conf import settings
@@ -64,16 +64,14 @@ def test_there_are_examples() -> None:
     assert len(PIECES) >= 10
 
 
-FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 NEEDS_MORE = re.compile("import openai|from ninja")
 """Only requirements-all.txt has these packages."""
-LISTED = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md"]
 ROOT = SOURCES.parents[1]
 PAGES = {
-    page: program
-    for page in subprocess.run(LISTED, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
-    if page not in RECIPE_PAGES  # tests/web pastes their blocks one by one.
-    if (ROOT / page).exists() and (program := "\n".join(FENCE.findall((ROOT / page).read_text(encoding="utf-8"))))
+    page.name: page.program("python")
+    for page in manual.pages()
+    if page.name not in RECIPE_PAGES  # The tests in web/ paste their blocks one by one.
+    if page.fences("python")
 }
 
 

@@ -1,18 +1,14 @@
 """The README's first example does what the README says."""
 
-import re
-from pathlib import Path
-
+import manual
 from fastapi.testclient import TestClient
 
 from ratelimit.testing import use_clock
 
-README = Path(__file__).parents[3] / "README.md"
-
 
 def test_each_client_ip_gets_100_requests_in_any_minute_and_then_a_429(monkeypatch, manual_clock):
     monkeypatch.delenv("LIMITS", raising=False)
-    example, names = re.search(r"(?ms)^```\w+\n(.*?)^```$", README.read_text("utf-8"))[1], {}
+    example, names = manual.page("README.md").fences()[0].code, {}
     exec(example, names)
     app = names["app"]
     with use_clock(manual_clock), TestClient(app, client=("203.0.113.7", 4711)) as client:

@@ -2,12 +2,11 @@
 
 import json
 import logging
-import re
 import time
-from pathlib import Path
 from typing import Any
 
 import httpx
+import manual
 import pytest
 from fastapi import Response
 from interfaces import Answer, call, passed
@@ -15,24 +14,10 @@ from interfaces import Answer, call, passed
 import ratelimit
 from ratelimit.web import RateLimit, _limiters, by_header, client
 
-TEXT = (Path(__file__).parents[3] / "docs/reference/http.md").read_text("utf-8")
+REFERENCE = manual.page("docs/reference/http.md")
 PREFLIGHT = [("origin", b"https://app.example"), ("access-control-request-method", b"GET")]
 
 Page = dict[str, Any]
-
-
-def blocks(language: str, text: str) -> list[str]:
-    return re.findall(rf"^```{language}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
-
-
-def section(heading: str) -> str:
-    [text] = re.findall(rf"^#+ {re.escape(heading)}\n(.*?)(?=^#+ |\Z)", TEXT, re.MULTILINE | re.DOTALL)
-    return text
-
-
-def rows(heading: str) -> list[list[str]]:
-    """Returns the cells of a section's table, without its head."""
-    return [line.strip("| ").split(" | ") for line in section(heading).splitlines() if line.startswith("| ")][1:]
 
 
 def code_in(cell: str) -> str:
@@ -41,7 +26,7 @@ def code_in(cell: str) -> str:
 
 def assert_is_shown(heading: str, answer: Answer) -> None:
     """Compares a response with the one that a section shows, which may leave out headers and the body."""
-    [shown] = blocks("http", section(heading))
+    shown = REFERENCE.section(heading, subsections=False).block("http")
     head, _, body = shown.partition("\n\n")
     status_line, *lines = head.splitlines()
     headers = dict(line.split(": ", 1) for line in lines)
@@ -81,7 +66,7 @@ def page(clock: ratelimit.ManualClock, caplog: pytest.LogCaptureFixture) -> Page
     # The page sets the level, which this restores after the test.
     caplog.set_level("NOTSET", "ratelimit")
     names: Page = {"__name__": "page"}
-    exec("\n".join(blocks("python", TEXT)), names)
+    exec(REFERENCE.program("python"), names)
     return names
 
 
@@ -146,7 +131,7 @@ def test_the_reasons_for_a_denial() -> None:
         call(served(RateLimit(failing))),
         call(served(RateLimit("sliding 1/minute", key=by_header("x-api-key"), on_missing_key="deny"))),
     ]
-    for answer, row in zip(answers, rows("Tell why a request was denied"), strict=True):
+    for answer, row in zip(answers, REFERENCE.section("Tell why a request was denied").rows(), strict=True):
         _, status, problem, retry_after, ratelimit_header = row
         headers = dict(answer.headers)
         assert answer.status == int(status.replace("`saturated_status`", "503"))
@@ -156,7 +141,7 @@ def test_the_reasons_for_a_denial() -> None:
         assert ("x-ratelimit-saturated" in headers) == (answer.status == 503)
 
 
-@pytest.mark.parametrize("row", rows("Limit IPv6 clients"), ids=lambda row: code_in(row[0]))
+@pytest.mark.parametrize("row", REFERENCE.section("Limit IPv6 clients").rows(), ids=lambda row: code_in(row[0]))
 def test_the_key_of_an_ipv6_client(row: list[str]) -> None:
     address, key, wider_key = map(code_in, row)
     assert (client(address), client(address, ipv6_prefix=48)) == (key, wider_key)
@@ -197,5 +182,5 @@ def test_only_failures_count(page: Page) -> None:
 def test_a_dry_run_only_logs(page: Page, caplog: pytest.LogCaptureFixture) -> None:
     answer = last_of(4, page["app"], "/items/7")
     assert (answer.status, set(dict(answer.headers))) == (200, {"content-type", "content-length"})
-    [line] = blocks("text", section("Dry runs"))
+    line = REFERENCE.section("Dry runs").block("text")
     assert ("ratelimit", logging.INFO, line.strip()) in caplog.record_tuples

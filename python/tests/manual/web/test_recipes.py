@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import manual
 import pytest
 from conftest import Redis
 from django.core.management import call_command
@@ -34,8 +35,6 @@ from ratelimit.testing import use_clock
 from ratelimit.web import RateLimit, _limiters
 from ratelimit.web.fastapi import rate_limited
 
-ROOT = Path(__file__).parents[3]
-FENCE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 FORWARDED = "x-forwarded-for"
 QUICK_START = "quickstart/python.md"
 WEB = "languages/python-web.md"
@@ -58,14 +57,13 @@ class Page(dict[str, Any]):
 
     def __init__(self, name: str, redis_url: str, blocks: int | None = None) -> None:
         super().__init__(__name__="page")
-        self.text = (ROOT / "docs" / name).read_text("utf-8")
+        self.source = manual.page(f"docs/{name}")
         prefix = uuid.uuid4().hex if redis_url == "memory://" else None
-        exec(deployed("\n".join(FENCE.findall(self.text)[:blocks]), redis_url, prefix), self)
+        exec(deployed("\n".join(self.source.blocks("python")[:blocks]), redis_url, prefix), self)
 
     def inline(self, start: str, around: str = "{}", **names: Any) -> Any:
         """Evaluates the code in a sentence or a table that begins so."""
-        [code] = set(re.findall(f"`({re.escape(start)}[^`]*)`", self.text))
-        code = code.removeprefix("@").replace("…", '"/", view')
+        code = self.source.inline(start).removeprefix("@").replace("…", '"/", view')
         return eval(around.format(code), vars(ratelimit.web) | names, ChainMap(names, self))
 
     def with_option(self, start: str) -> Any:
@@ -111,7 +109,7 @@ def web_page(still_clock: None) -> Page:
 def test_two_workers_behind_a_proxy_allow_each_client_its_limit(
     redis: Redis, caplog: pytest.LogCaptureFixture, app: str, method: str, url: str, allowed: int
 ) -> None:
-    code = "\n".join(FENCE.findall((ROOT / "docs" / WEB).read_text("utf-8")))
+    code = manual.page(f"docs/{WEB}").program("python")
     # Redis has its own clock, so the periods are long.
     program = deployed(re.sub('/(minute|s)"', '/day"', code), redis.url, uuid.uuid4().hex)
     first, second = workers = [{"__name__": "page"} for _ in range(2)]
@@ -148,8 +146,7 @@ def test_the_quick_start_limits_one_route_and_exempts_another(load: Load) -> Non
 
 
 def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
-    blocks = FENCE.findall((ROOT / "docs/guides/tests.md").read_text("utf-8"))
-    (tmp_path / "test_page.py").write_text("\n".join(blocks))
+    (tmp_path / "test_page.py").write_text(manual.page("docs/guides/tests.md").program("python"))
     run = subprocess.run([sys.executable, "-m", "pytest"], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert (run.returncode, "4 passed" in run.stdout) == (0, True), run.stdout
 
@@ -186,11 +183,11 @@ def test_a_guard_in_a_mounted_application(web_page: Page) -> None:
     assert [call(web_page["app"], "/v1/").status for _ in range(3)] == [200, 200, 429]
 
 
-def test_a_group_finds_a_missing_directory_at_startup(load: Load, tmp_path: Path) -> None:
+def test_a_group_finds_a_missing_directory_at_startup(tmp_path: Path) -> None:
     limits = ratelimit.web.Limits(store=f"file://{tmp_path}/no/parent", on_store_error="local")
     limits.limit("5/minute", name="api")
     with pytest.raises(FileNotFoundError):
-        load("reference/file-store.md").inline("limits.configure(", limits=limits)
+        eval(manual.page("docs/reference/file-store.md").inline("limits.configure("), {"limits": limits})
 
 
 def test_a_route_of_starlette(web_page: Page) -> None:
@@ -225,7 +222,7 @@ def test_plans(still_clock: None) -> None:
 def test_the_service_of_the_readme(redis: Redis, monkeypatch: pytest.MonkeyPatch, is_shared: bool) -> None:
     monkeypatch.setenv("LIMITS", redis.url if is_shared else "memory://")
     names: dict[str, Any] = {}
-    exec(FENCE.findall((ROOT / "README.md").read_text("utf-8"))[0], names)
+    exec(manual.page("README.md").blocks("python")[0], names)
     assert passed(names["app"], "/openapi.json", times=101, peer="192.0.2.77") == 100
     other_worker = ratelimit.shared("sliding 100/minute", name="api", store=redis.url)
     assert other_worker.remaining("192.0.2.77") == (0 if is_shared else 100)
@@ -323,7 +320,7 @@ def hello(_: Any) -> HttpResponse:
 def test_the_views_of_django(web_page: Page, load: Load, server: str) -> None:
     page, migrating = web_page, load(MIGRATING)
     api = type("Api", (APIView,), page.inline("throttle_classes =", "dict({})") | {"post": staticmethod(hello)})
-    [decorator] = re.findall(r"(?m)^@(limits\.limit.*\.django)$", migrating.text)
+    [decorator] = re.findall(r"(?m)^@(limits\.limit.*\.django)$", migrating.source.program("python"))
     replaced = eval(decorator, {"limits": ratelimit.web.Limits(store="memory://", prefix=server)})(hello)
     views = [page["send_message"], page["Feedback"].as_view(), api.as_view(), replaced, hello]
     options = ['methods=["POST', "key=by_header", 'methods=["DELETE']

@@ -11,20 +11,20 @@ from types import ModuleType
 from typing import Any
 
 import flask
+import manual
 import pytest
 from django.http import HttpResponse
 from django.urls import path
-from extract_python import BLOCK, RECIPE_PAGES, pasted
+from extract_python import RECIPE_PAGES, pasted
 from interfaces import django_site
-from test_recipes import ROOT, deployed
+from test_recipes import deployed
 
 import ratelimit
 from ratelimit.testing import use_clock
 from ratelimit.web import RateLimit
 
 FRAMEWORKS = ("FastAPI", "Flask", "Django")
-PAGES = {page: (ROOT / page).read_text("utf-8") for page in RECIPE_PAGES}
-PROSE = re.sub(r"(?ms)^```.*?^```$", "", "".join(PAGES.values()))
+PAGES = {page: manual.page(page) for page in RECIPE_PAGES}
 Change = tuple[str, str]
 OTHER_ROUTES = """
 from ratelimit.web import exempt
@@ -45,11 +45,10 @@ async def health() -> str:
 def recipes_of(page: str) -> dict[str, str]:
     """Returns the Python block of each section that has one, by title."""
     recipes = {}
-    for section in re.split(r"(?m)^##+ ", PAGES[page]):
-        title = section.partition("\n")[0]
-        for block in BLOCK.findall(section):
-            assert title not in recipes, f"{title} must have one Python block"
-            recipes[title] = block
+    for heading in PAGES[page].headings():
+        section = PAGES[page].section(heading.title, subsections=False)
+        if section.fences("python"):
+            recipes[heading.title] = section.block("python")
     return recipes
 
 
@@ -66,9 +65,8 @@ def untested(page: str, *test_files: str) -> list[str]:
 
 
 def inline(start: str) -> str:
-    """Returns the code in a sentence or a table that begins so."""
-    [code] = set(re.findall(f"`({re.escape(start)}[^`]*)`", PROSE))
-    return code
+    """Returns the code in a sentence or a table of recipes.md that begins so."""
+    return PAGES["docs/guides/recipes.md"].inline(start)
 
 
 def view_of(handler: Callable[..., Any], request: Any, arguments: dict[str, str]) -> Any:

@@ -1,13 +1,12 @@
 """Each example of docs/guides/proxies.md does what the page says when pasted alone."""
 
 import json
-import re
 from typing import Any
 
 import pytest
 from fastapi.responses import PlainTextResponse
 from interfaces import call, passed
-from pasted_recipes import PAGES, Recipe, inline, paste, untested, via_proxy
+from pasted_recipes import PAGES, Recipe, paste, untested, via_proxy
 from pasted_recipes import recipe as recipe
 
 from ratelimit.web import RateLimit, by_ip
@@ -23,7 +22,7 @@ def test_each_example_has_a_test() -> None:
 @paste("Declare your proxies")
 @pytest.mark.parametrize("has_networks", [False, True])
 def test_proxies(recipe: Recipe, has_networks: bool) -> None:
-    networks = ("trusted_proxies=1", "trusted_proxies=" + inline('["10.0.0.0/8"]'))
+    networks = ("trusted_proxies=1", "trusted_proxies=" + PAGES[PROXIES].inline('["10.0.0.0/8"]'))
     app = recipe.start(networks) if has_networks else recipe.start()
     assert passed(app, times=101, **via_proxy("203.0.113.9")) == 100
     assert [call(app, **via_proxy(chain)).status for chain in ("192.0.2.6, 203.0.113.9", "203.0.113.8")] == [429, 200]
@@ -31,7 +30,8 @@ def test_proxies(recipe: Recipe, has_networks: bool) -> None:
 
 @paste("Declare your proxies")
 def test_a_handler_can_look_at_the_key(recipe: Recipe) -> None:
-    route = f'@app.get("/key")\nasync def key(request: Request) -> str:\n    return {inline("client_ip(")}\n'
+    key = PAGES[PROXIES].inline("client_ip(")
+    route = f'@app.get("/key")\nasync def key(request: Request) -> str:\n    return {key}\n'
     app = recipe.start(more=f"from fastapi import Request\n{route}")
     assert call(app, "/key", **via_proxy("192.0.2.99, 203.0.113.9")).body == b'"203.0.113.9"'
     assert call(app, "/key", **via_proxy("2001:db8:1:2::7")).body == b'"2001:db8:1:2::/64"'
@@ -63,11 +63,12 @@ def test_a_load_balancer_behind_cloudflare(recipe: Recipe) -> None:
 def test_finding_the_number_of_proxies(recipe: Recipe) -> None:
     app, chain = recipe.start(), "192.0.2.99, 203.0.113.9, 198.51.100.4"
     report = call(app, "/proxies", **via_proxy(chain)).body.decode()
-    assert f"```json\n{report}\n```" in PAGES[PROXIES]
+    section = PAGES[PROXIES].section(recipe.title)
+    assert section.block("json") == f"{report}\n"
     lines = [("x-forwarded-for", entry.encode()) for entry in chain.split(", ")]  # HAProxy adds a line of its own.
     assert call(app, "/proxies", peer="10.0.0.1", lines=lines).body.decode() == report
     assert passed(app) == 5
-    table = dict(re.findall(r"^\| `(.*?)` \| `(.*?)` \|", PAGES[PROXIES], re.MULTILINE))
+    table = {row[0].strip("`"): row[1].strip("`") for row in section.rows()}
     assert len(table) == 5
     for proxies, key in table.items():
         limit = RateLimit("sliding 3/minute", key=by_ip(trusted_proxies=json.loads(proxies)))
