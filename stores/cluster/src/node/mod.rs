@@ -9,6 +9,7 @@ mod handover;
 mod message;
 mod peers;
 mod quotas;
+mod receive;
 mod resets;
 mod slices;
 mod states;

@@ -1,7 +1,6 @@
 //! Leader election: the transitions between waiting, following and leading.
 
-use super::handover::Handover;
-use super::message::{Body, Book, Greeting, MAX_BOOKS, MAX_BYTES, Message, NodeId, Session};
+use super::message::{Body, Book, Greeting, MAX_BOOKS, MAX_BYTES, NodeId, Session};
 use super::{Mode, Node, Output};
 use crate::book::{Cursor, SizeBudget};
 use crate::call::Reply;
@@ -34,7 +33,7 @@ impl Node {
         self.repeat_at_ms = self.now.mono_ms;
     }
 
-    fn greet(&mut self, peers: &[NodeId]) {
+    pub(super) fn greet(&mut self, peers: &[NodeId]) {
         let mut greeting = None;
         for &peer in peers {
             let body = if self.needs_slices(peer) {
@@ -115,70 +114,12 @@ impl Node {
         }
     }
 
-    pub(super) fn receive(&mut self, from: NodeId, message: Message) {
-        let Message { from: session, to, body } = message;
-        if matches!(self.mode, Mode::Following(leader, known) if leader == from && session > known) {
-            self.enter_waiting();
-        }
-        let is_answer = to == self.session;
-        match (body, self.mode) {
-            (Body::Clock { unix_ms }, _) => self.peers.get(from).offset_ms = Some(self.offset_ms(unix_ms)),
-            (Body::Resets(resets), _) => self.on_resets(from, resets),
-            (Body::Hello(greeting), _) => self.on_hello(from, session, greeting.leaving, Some(&greeting)),
-            (Body::ShortHello { leaving }, _) => self.on_hello(from, session, leaving, None),
-            (Body::Yes(greeting), _) if is_answer && self.takes_yes(from, session) => {
-                self.store(from, session, Some(&greeting));
-            }
-            (Body::ShortYes { leaving }, _) if is_answer && self.takes_yes(from, session) => {
-                self.peers.get(from).is_leaving = leaving;
-                self.store(from, session, None);
-            }
-            (Body::Yes(_) | Body::ShortYes { .. }, _) => self.send(from, session, Body::End),
-            (Body::Fetch { at, keys }, _) if is_answer => self.send_slice(from, session, at, &keys),
-            // That leader may wait for a slice of an earlier session, while the process that this one follows is
-            // leaving too and waits for that leader. A greeting restarts the transfer.
-            (Body::Fetch { .. } | Body::Probe, Mode::Following(leader, _)) if self.is_leaving && leader != from => {
-                self.greet(&[from]);
-            }
-            (Body::Slice { books, next }, Mode::Leading) if is_answer && self.has_joined(from, session) => {
-                self.on_slice(from, &books, next);
-            }
-            // Otherwise a later slice would bring the keys back.
-            (Body::Reset { limit, keys }, Mode::Waiting) if is_answer && self.is_leaving => {
-                self.books.reset(&limit, keys.as_deref());
-            }
-            (Body::Stored, Mode::Following(leader, _)) if is_answer && leader == from => self.end_handover(),
-            (Body::End, Mode::Following(leader, _)) if is_answer && leader == from => self.enter_waiting(),
-            (Body::Welcome, Mode::Waiting | Mode::Following(..)) if is_answer && self.is_leaving => self.finish(),
-            (Body::Welcome, Mode::Waiting) if is_answer => {
-                self.has_found_leader = true;
-                self.follow(from, session);
-            }
-            (Body::Probe, Mode::Leading) if self.is_older(from) => self.step_down(Handover::AfterMerge),
-            // The leader does not count this process as a follower, so rejoin.
-            (Body::Probe, Mode::Following(leader, _)) if leader == from => self.enter_waiting(),
-            (body @ (Body::Ask { .. } | Body::Undo { .. }), Mode::Waiting) if is_answer => {
-                self.early.push((from, Message { from: session, to, body }));
-            }
-            (body @ Body::Ask { .. }, Mode::Leading) if is_answer && self.is_fetching() => {
-                self.early.push((from, Message { from: session, to, body }));
-            }
-            (body, Mode::Leading) if is_answer => self.serve(from, session, body),
-            (body, Mode::Following(leader, _)) if is_answer && leader == from => self.on_leader_message(body),
-            _ => {}
-        }
-    }
-
-    fn takes_yes(&mut self, from: NodeId, session: Session) -> bool {
-        matches!(self.mode, Mode::Waiting | Mode::Leading) && self.is_newer(from, session)
-    }
-
     /// Returns whether the book of another process in this session replaces the stored one.
     pub(super) fn is_newer(&mut self, owner: NodeId, session: Session) -> bool {
         owner != self.id && session > self.peers.get(owner).session
     }
 
-    fn on_hello(&mut self, from: NodeId, session: Session, leaving: bool, greeting: Option<&Greeting>) {
+    pub(super) fn on_hello(&mut self, from: NodeId, session: Session, leaving: bool, greeting: Option<&Greeting>) {
         let peer = self.peers.get(from);
         let (is_new, stored) = (session > peer.heard, peer.session);
         (peer.heard, peer.is_leaving) = (peer.heard.max(session), leaving);
@@ -213,7 +154,7 @@ impl Node {
     }
 
     /// Returns whether another process has priority as leader. A leaving process counts as the youngest.
-    fn is_older(&mut self, other: NodeId) -> bool {
+    pub(super) fn is_older(&mut self, other: NodeId) -> bool {
         (self.peers.get(other).is_leaving, other) < (self.is_leaving, self.id)
     }
 
@@ -223,7 +164,7 @@ impl Node {
     }
 
     /// Counts a process as follower. Without a greeting its books come in slices.
-    fn store(&mut self, from: NodeId, session: Session, greeting: Option<&Greeting>) {
+    pub(super) fn store(&mut self, from: NodeId, session: Session, greeting: Option<&Greeting>) {
         if !self.has_joined(from, session) {
             (self.peers.get(from).needs_backups, self.backups_from) = (true, Some(Cursor::START));
         }
@@ -301,7 +242,7 @@ impl Node {
         }
     }
 
-    fn finish(&mut self) {
+    pub(super) fn finish(&mut self) {
         self.mode = Mode::Left;
         self.outputs.push(Output::Left);
     }
