@@ -1,4 +1,17 @@
 //! Carries requests from a store to its JavaScript callback, and replies back. It all runs on the JavaScript thread.
+//!
+//! A request has this life cycle:
+//!
+//! 1. `Channel::send` adds it to `open` and `unsent`, and returns its future, a `Request`.
+//! 2. JavaScript takes it with `next_request`, and calls the callback.
+//! 3. JavaScript passes the result to `reply`, which stores it and wakes whoever has polled the future.
+//! 4. Dropping the future removes it from `open`. A later reply is ignored.
+//!
+//! A background task, such as one that awaits a late reply, has no caller to poll it. So the exchange is its executor:
+//!
+//! 1. `Channel::spawn` adds it to `tasks` and `woken`.
+//! 2. `next_request` polls it, and does so again whenever its waker has put it back into `woken`.
+//! 3. It is dropped when it completes, or by a `spawn` after it and all older tasks have expired.
 
 use super::recent::Recent;
 use crate::number::decimal;
@@ -16,19 +29,37 @@ use ratelimit_core::driver::{Executor, SwapQueue, Task};
 use ratelimit_redis_script::Client;
 
 type SendResult = Result<String, String>;
+/// The numbers of the tasks that have to be polled.
 type Woken = Mutex<VecDeque<u64>>;
 
 /// The requests of all callback stores, and the background tasks that await replies without a caller.
 #[derive(Default)]
 pub(super) struct Exchange {
+    /// Each request as JavaScript gets it: its number, its callback's number, and the arguments.
     unsent: Mutex<VecDeque<Vec<String>>>,
-    open: Mutex<Recent<(Option<SendResult>, Option<Waker>)>>,
-    /// Each task with its expiry time. A task is taken out while it is polled.
-    tasks: Mutex<Recent<(u64, Option<Task<()>>)>>,
+    open: Mutex<Recent<OpenRequest>>,
+    tasks: Mutex<Recent<BackgroundTask>>,
     woken: Arc<Woken>,
-    /// The queue of each swap store, by its callback. The store's limiters own it.
-    swap_queues: Mutex<Vec<(u64, Weak<SwapQueue>)>>,
+    swap_queues: Mutex<Vec<CallbackQueue>>,
     pub(super) loses_late_replies: AtomicBool,
+}
+
+/// A request whose future still exists.
+struct OpenRequest {
+    reply: Option<SendResult>,
+    waker: Option<Waker>,
+}
+
+struct BackgroundTask {
+    expires_at_ms: u64,
+    /// `None` while it is polled. It runs outside the lock, because it may spawn other tasks.
+    future: Option<Task<()>>,
+}
+
+/// The queue of a swap store. The store's limiters own it.
+struct CallbackQueue {
+    sender: u64,
+    queue: Weak<SwapQueue>,
 }
 
 impl Exchange {
@@ -46,20 +77,23 @@ impl Exchange {
     }
 
     pub(super) fn reply(&self, request: u64, reply: SendResult) {
-        if let Some((to, waker)) = self.open.lock().get(request) {
-            *to = Some(reply);
-            waker.take().into_iter().for_each(Waker::wake);
+        if let Some(open) = self.open.lock().get(request) {
+            open.reply = Some(reply);
+            if let Some(waker) = open.waker.take() {
+                waker.wake();
+            }
         }
     }
 
-    fn run(&self, number: u64) -> Option<()> {
-        let mut task = self.tasks.lock().get(number)?.1.take()?;
-        let waker = Arc::new(TaskWaker(number, Arc::clone(&self.woken))).into();
-        match task.as_mut().poll(&mut Context::from_waker(&waker)) {
-            Poll::Ready(()) => drop(self.tasks.lock().remove(number)),
-            Poll::Pending => self.tasks.lock().get(number)?.1 = Some(task),
+    /// Polls a task, unless it has been dropped since it was woken.
+    fn run(&self, number: u64) {
+        let Some(mut future) = self.tasks.lock().get(number).and_then(|task| task.future.take()) else { return };
+        let waker = Arc::new(TaskWaker { task: number, woken: Arc::clone(&self.woken) }).into();
+        if future.as_mut().poll(&mut Context::from_waker(&waker)).is_ready() {
+            self.tasks.lock().remove(number);
+        } else if let Some(task) = self.tasks.lock().get(number) {
+            task.future = Some(future);
         }
-        Some(())
     }
 }
 
@@ -67,6 +101,7 @@ impl Exchange {
 #[derive(Clone)]
 pub(super) struct Channel {
     exchange: Weak<Exchange>,
+    /// The number of the callback.
     sender: u64,
     pub(super) allows_key_locking: bool,
 }
@@ -80,13 +115,13 @@ impl Channel {
     pub(super) fn swap_queue(&self, new: impl FnOnce() -> Arc<SwapQueue>) -> Arc<SwapQueue> {
         let Some(exchange) = self.exchange.upgrade() else { return new() };
         let mut queues = exchange.swap_queues.lock();
-        queues.retain(|(_, queue)| queue.strong_count() > 0);
-        let found = queues.iter().find(|(sender, _)| *sender == self.sender);
-        if let Some(queue) = found.and_then(|(_, queue)| queue.upgrade()) {
+        queues.retain(|entry| entry.queue.strong_count() > 0);
+        let found = queues.iter().find(|entry| entry.sender == self.sender);
+        if let Some(queue) = found.and_then(|entry| entry.queue.upgrade()) {
             return queue;
         }
         let queue = new();
-        queues.push((self.sender, Arc::downgrade(&queue)));
+        queues.push(CallbackQueue { sender: self.sender, queue: Arc::downgrade(&queue) });
         queue
     }
 }
@@ -94,14 +129,14 @@ impl Channel {
 impl Client for Channel {
     fn send(&self, mut args: Vec<String>) -> Task<SendResult> {
         let number = self.exchange.upgrade().map_or(0, |exchange| {
-            let number = exchange.open.lock().add((None, None));
+            let number = exchange.open.lock().add(OpenRequest { reply: None, waker: None });
             for first in [self.sender, number] {
                 args.insert(0, decimal(first));
             }
             exchange.unsent.lock().push_back(args);
             number
         });
-        Box::pin(Request(number, self.exchange.clone()))
+        Box::pin(Request { number, exchange: self.exchange.clone() })
     }
 
     fn wall_clock_ms(&self) -> u64 {
@@ -118,9 +153,10 @@ impl Executor for Channel {
     fn spawn(&self, task: Task<()>, at_most_ms: u64) {
         let Some(exchange) = self.exchange.upgrade() else { return };
         let now_ms = clock::system().now_ms();
-        let remove_old = || exchange.tasks.lock().remove_oldest(|(until_ms, _)| *until_ms < now_ms);
+        let remove_old = || exchange.tasks.lock().remove_oldest(|task| task.expires_at_ms < now_ms);
         while remove_old().is_some() {}
-        let number = exchange.tasks.lock().add((now_ms + at_most_ms, Some(task)));
+        let number =
+            exchange.tasks.lock().add(BackgroundTask { expires_at_ms: now_ms + at_most_ms, future: Some(task) });
         exchange.woken.lock().push_back(number);
     }
 
@@ -129,34 +165,39 @@ impl Executor for Channel {
     }
 }
 
-struct Request(u64, Weak<Exchange>);
+/// The future of a reply. It stays pending if the exchange is gone.
+struct Request {
+    number: u64,
+    exchange: Weak<Exchange>,
+}
 
 impl Future for Request {
     type Output = SendResult;
 
     fn poll(self: Pin<&mut Request>, context: &mut Context<'_>) -> Poll<SendResult> {
-        let take = |exchange: Arc<Exchange>| {
-            let mut open = exchange.open.lock();
-            let (reply, waker) = open.get(self.0)?;
-            *waker = Some(context.waker().clone());
-            reply.take()
-        };
-        self.1.upgrade().and_then(take).map_or(Poll::Pending, Poll::Ready)
+        let Some(exchange) = self.exchange.upgrade() else { return Poll::Pending };
+        let mut open = exchange.open.lock();
+        let Some(request) = open.get(self.number) else { return Poll::Pending };
+        request.waker = Some(context.waker().clone());
+        request.reply.take().map_or(Poll::Pending, Poll::Ready)
     }
 }
 
 impl Drop for Request {
     fn drop(&mut self) {
-        if let Some(exchange) = self.1.upgrade() {
-            exchange.open.lock().remove(self.0);
+        if let Some(exchange) = self.exchange.upgrade() {
+            exchange.open.lock().remove(self.number);
         }
     }
 }
 
-struct TaskWaker(u64, Arc<Woken>);
+struct TaskWaker {
+    task: u64,
+    woken: Arc<Woken>,
+}
 
 impl Wake for TaskWaker {
     fn wake(self: Arc<TaskWaker>) {
-        self.1.lock().push_back(self.0);
+        self.woken.lock().push_back(self.task);
     }
 }
