@@ -11,7 +11,7 @@ use crate::net::introduction::{Introduced, Introduction};
 use crate::net::roster::{Listener, View};
 use crate::net::state::{Attached, State};
 use crate::net::tls::Role;
-use crate::node::{CallId, Input, NodeId, Now};
+use crate::node::{CallId, Evidence, Input, NodeId, Now};
 use ratelimit_core::driver::Health;
 use ratelimit_shared::process_id;
 use std::net::SocketAddr;
@@ -265,8 +265,11 @@ impl Hub {
             let before = state.targets.at(address);
             state.targets.dialled(address, answered, now.mono_ms);
             let Some(id) = before.filter(|id| *id != self.id && !state.routes.is_connected(*id)) else { return };
-            let is_lost = (refused || answered.is_some()) && state.routes.bridges(id).next().is_none();
-            if is_lost {
+            let is_closed = refused || answered.is_some();
+            if is_closed {
+                state.node.note(id, Evidence::ClosedPort);
+            }
+            if is_closed && state.routes.bridges(id).next().is_none() {
                 state.step(state.ended_at(id, address), now);
                 let events = state.members.lost(id, now.mono_ms);
                 state.events(events, now);

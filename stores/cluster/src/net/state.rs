@@ -9,7 +9,7 @@ use crate::net::introduction::{CALENDARS, CLOCKS, HANDOVER, QUOTAS, SLICES};
 use crate::net::members::{Event, Members};
 use crate::net::routes::{Change, Route, Routes};
 use crate::net::targets::Targets;
-use crate::node::{Input, Message, Node, NodeId, Now, Output};
+use crate::node::{Evidence, Input, Message, Node, NodeId, Now, Output};
 use ratelimit_core::driver::Health;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
@@ -181,6 +181,7 @@ impl State {
     }
 
     pub(super) fn received(&mut self, from: NodeId, frame: Frame, now: Now) {
+        self.node.note(from, Evidence::Contact);
         match frame {
             Frame::Node(message) => self.step(Input::Received(from, message), now),
             Frame::Member(bytes) => {
@@ -192,6 +193,7 @@ impl State {
             Frame::Relay(relay) => {
                 self.bypass(from, &relay, now);
                 let from = relay.from;
+                self.node.note(from, Evidence::Contact);
                 let (changes, message) = self.routes.received(relay);
                 self.changes(changes, now);
                 if let Some(Ok(message)) = message.map(|bytes| Message::decode(&bytes)) {
@@ -217,6 +219,7 @@ impl State {
             }
             let events = self.members.found(link.member, false, now.mono_ms);
             self.events(events, now);
+            self.node.note(link.member.id, Evidence::Address);
         }
         let changes = self.routes.told(from, links);
         self.changes(changes, now);

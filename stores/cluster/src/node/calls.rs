@@ -141,7 +141,7 @@ impl Node {
             return respond(self, Outcome::Failed, None);
         };
         if let Outcome::Decision(WireDecision(decision)) = &mut answer {
-            decision.degraded = self.peers.is_any_lost(self.now.mono_ms);
+            decision.degraded = self.peers.is_degraded(self.now.mono_ms);
         }
         let limit = &call.limit;
         match &call.operation {

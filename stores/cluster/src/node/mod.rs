@@ -3,6 +3,7 @@
 //! One process is the leader, and the others forward their calls to it. `Mode` lists the states, and `states.rs` has
 //! the transitions between them.
 
+mod acquaintance;
 mod calls;
 mod clocks;
 mod handover;
@@ -18,6 +19,7 @@ mod tests;
 
 use crate::book::{Books, Cursor};
 use crate::call::{ClusterCall, Reply};
+pub(crate) use acquaintance::Evidence;
 use calls::Pending;
 use handover::Handover;
 use message::Body;
@@ -198,8 +200,8 @@ impl Node {
                 self.peers.set_down(peer, now.mono_ms);
                 self.lose(peer);
             }
-            Input::Ended(peer) => self.peers.set_ended(peer, Exit::Likely),
-            Input::EndedLocally(peer) => self.peers.set_ended(peer, Exit::Certain),
+            Input::Ended(peer) => self.peers.set_ended(peer, Exit::Likely, now.mono_ms),
+            Input::EndedLocally(peer) => self.peers.set_ended(peer, Exit::Certain, now.mono_ms),
             Input::KnowsSlices(peer) => {
                 self.find(peer);
                 self.peers.get(peer).knows_slices = true;
@@ -247,6 +249,11 @@ impl Node {
         std::mem::take(&mut self.outputs)
     }
 
+    /// Records what was seen of another process. It is no step, because it only affects whether a loss is reported.
+    pub(crate) fn note(&mut self, peer: NodeId, evidence: Evidence) {
+        self.peers.note(peer, evidence, self.now.mono_ms);
+    }
+
     /// Returns the time in `mono_ms` at which the next [`Input::Tick`] is due.
     pub(crate) fn wake_at_ms(&self) -> u64 {
         let wait_ms = match self.decides_at_once() {
@@ -276,7 +283,7 @@ impl Node {
         self.peers.has_left(peer)
     }
 
-    /// Returns whether another process belongs to the cluster: it is up, or was recently lost without leaving.
+    /// Returns whether another process belongs to the cluster: it is up, or is reported as lost.
     pub(crate) fn expects(&self, peer: NodeId) -> bool {
         self.peers.is_expected(peer, self.now.mono_ms)
     }

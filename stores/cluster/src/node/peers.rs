@@ -1,10 +1,12 @@
 //! What a process knows of the others.
 
 use super::Now;
+use super::acquaintance::{Acquaintance, Evidence};
 use super::message::{NodeId, Session};
 use super::slices::Transfer;
 use crate::book::Membership;
 use std::collections::{BTreeMap, HashSet};
+use std::ops::Range;
 
 /// How long decisions are marked as degraded after a process was lost.
 const DEGRADED_MS: u64 = 600_000;
@@ -35,6 +37,7 @@ pub(super) struct Peer {
     /// Whether it was ever lost. Unlike `lost_at_ms`, this stays when it is found again.
     was_lost: bool,
     exit: Exit,
+    acquaintance: Acquaintance,
     /// Since when it is absent and has no share left.
     empty_since_ms: Option<u64>,
     pub(super) knows_slices: bool,
@@ -72,6 +75,12 @@ impl Peer {
         self.lost_at_ms.is_some_and(|lost_at_ms| now_ms - lost_at_ms < DEGRADED_MS)
     }
 
+    /// Returns the period in which it is reported as lost, if any.
+    fn report_ms(&self) -> Option<Range<u64>> {
+        let lost_at_ms = self.lost_at_ms?;
+        Some(self.acquaintance.reported_from_ms(lost_at_ms)?..lost_at_ms + DEGRADED_MS)
+    }
+
     /// Calls may wait for such a process, so a likely exit is enough to rule it out.
     fn may_return(&self, now_ms: u64) -> bool {
         self.is_lost(now_ms) && self.exit == Exit::Unknown
@@ -95,6 +104,8 @@ pub(super) struct Peers {
     absent: BTreeMap<NodeId, Peer>,
     /// The latest `lost_at_ms` in `absent`.
     last_lost_ms: Option<u64>,
+    /// Each `report_ms` in `absent` that had not ended at the last change.
+    reports_ms: Vec<Range<u64>>,
     /// Makes sweeps drop no share of a busy key, as in older releases.
     #[cfg(test)]
     pub(super) keeps_spent_shares: bool,
@@ -128,10 +139,12 @@ impl Peers {
     }
 
     /// Makes a process that is not up a member.
-    pub(super) fn set_up(&mut self, id: NodeId) {
-        let peer = self.absent.remove(&id).unwrap_or_default();
+    pub(super) fn set_up(&mut self, id: NodeId, now_ms: u64) {
+        let mut peer = self.absent.remove(&id).unwrap_or_default();
+        peer.acquaintance.found_at_ms.get_or_insert(now_ms);
         self.members.insert(id, Peer { lost_at_ms: None, exit: Exit::Unknown, empty_since_ms: None, ..peer });
         self.last_lost_ms = self.absent.values().filter_map(|peer| peer.lost_at_ms).max();
+        self.update_reports(now_ms);
     }
 
     pub(super) fn set_down(&mut self, id: NodeId, now_ms: u64) {
@@ -142,13 +155,33 @@ impl Peers {
             self.last_lost_ms = Some(now_ms);
         }
         self.absent.insert(id, Peer { is_open: false, has_joined: false, transfer: None, ..peer });
+        self.update_reports(now_ms);
     }
 
-    pub(super) fn set_ended(&mut self, id: NodeId, exit: Exit) {
+    pub(super) fn set_ended(&mut self, id: NodeId, exit: Exit, now_ms: u64) {
         if self.find(id).is_some() {
             let peer = self.get(id);
             peer.exit = peer.exit.max(exit);
+            self.note(id, Evidence::ClosedPort, now_ms);
         }
+    }
+
+    /// Records what was seen of a process, unless it is unknown.
+    pub(super) fn note(&mut self, id: NodeId, evidence: Evidence, now_ms: u64) {
+        if self.find(id).is_some_and(|peer| peer.acquaintance.evidence < evidence) {
+            self.get(id).acquaintance.evidence = evidence;
+            self.update_reports(now_ms);
+        }
+    }
+
+    fn update_reports(&mut self, now_ms: u64) {
+        let reports_ms = self.absent.values().filter_map(Peer::report_ms);
+        self.reports_ms = reports_ms.filter(|period| now_ms < period.end).collect();
+    }
+
+    /// Returns whether a process is reported as lost.
+    pub(super) fn is_degraded(&self, now_ms: u64) -> bool {
+        self.is_any_lost(now_ms) && self.reports_ms.iter().any(|period| period.contains(&now_ms))
     }
 
     pub(super) fn has_left(&self, id: NodeId) -> bool {
@@ -158,7 +191,7 @@ impl Peers {
     pub(super) fn is_expected(&self, id: NodeId, now_ms: u64) -> bool {
         match self.members.get(&id) {
             Some(peer) => !peer.is_leaving,
-            None => self.absent.get(&id).is_some_and(|peer| peer.is_lost(now_ms)),
+            None => self.absent.get(&id).and_then(Peer::report_ms).is_some_and(|period| period.contains(&now_ms)),
         }
     }
 
@@ -205,7 +238,7 @@ impl Peers {
     }
 
     /// Returns whether a process is missing that did not leave.
-    pub(super) fn is_any_lost(&self, now_ms: u64) -> bool {
+    fn is_any_lost(&self, now_ms: u64) -> bool {
         self.last_lost_ms.is_some_and(|lost_at_ms| now_ms - lost_at_ms < DEGRADED_MS)
     }
 

@@ -1,7 +1,7 @@
 //! Leader election: the transitions between waiting, following and leading.
 
 use super::message::{Body, Book, Greeting, MAX_BOOKS, MAX_BYTES, NodeId, Session};
-use super::{Mode, Node, Output};
+use super::{Evidence, Mode, Node, Output};
 use crate::book::{Cursor, SizeBudget};
 use crate::call::Reply;
 use std::sync::Arc;
@@ -89,13 +89,14 @@ impl Node {
         if !self.peers.is_up(peer) {
             let owners = self.books.owners();
             self.peers.forget_absent(&owners, self.now.mono_ms);
-            self.peers.set_up(peer);
+            self.peers.set_up(peer, self.now.mono_ms);
         }
     }
 
     /// A connection to a process was opened.
     pub(super) fn meet(&mut self, peer: NodeId) {
         self.find(peer);
+        self.note(peer, Evidence::Address);
         self.peers.get(peer).is_open = true;
         self.peers.get(peer).reported = None;
         self.peers.get(peer).resets_sent = 0;

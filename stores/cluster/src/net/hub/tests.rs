@@ -1,4 +1,5 @@
 use super::{Arc, Hub, Input, NodeId, SocketAddr, State, lock};
+use crate::net::frame::{Frame, Member, Relay, Relayed};
 use ratelimit_core::ManualClock;
 
 impl Hub {
@@ -74,5 +75,27 @@ fn only_a_loopback_port_in_a_local_cluster_proves_an_exit() {
     ] {
         let input = State::new(id, "test", is_local, 1, Arc::default()).ended_at(id, address.parse().unwrap());
         assert_eq!(matches!(input, Input::EndedLocally(_)), is_proof, "{address}");
+    }
+}
+
+#[test]
+fn after_any_frame_a_process_with_a_closed_port_is_reported_as_lost() {
+    let [me, neighbour, other] = [1, 2, 3].map(|number| NodeId { started_ms: number, random: number });
+    let relayed = Frame::Relay(Relay { from: other, to: me, content: Relayed::Open { mine: 1, yours: 0 } });
+    for (sender, frame, is_reported) in [
+        (neighbour, Frame::Member(Vec::new()), false),
+        (other, Frame::Member(Vec::new()), true),
+        (other, Frame::Links(Vec::new()), true),
+        (neighbour, relayed, true),
+    ] {
+        let (hub, _, address) = joining();
+        hub.enter(|state, now| {
+            state.learn(other, address, now);
+            let events = state.members.found(Member { id: other, renewed: 0 }, false, now.mono_ms);
+            state.events(events, now);
+            state.received(sender, frame.clone(), now);
+        });
+        hub.dialled(address, None, true);
+        assert_eq!(hub.view().listeners[0].is_expected, is_reported, "{frame:?}");
     }
 }

@@ -1,7 +1,7 @@
 //! Processes whose messages arrive at once.
 
 use crate::call::{ClusterCall, Limit, Operation, Reply};
-use crate::node::{CallId, Input, Mode, Node, NodeId, Now, Output};
+use crate::node::{CallId, Evidence, Input, Mode, Node, NodeId, Now, Output};
 use std::collections::VecDeque;
 
 /// Some processes of a cluster. All have the same time.
@@ -30,6 +30,7 @@ impl Group {
         for number in 0..size {
             for other in (0..size).filter(|other| *other != number) {
                 group.step(number, Input::Opened(id(other)));
+                group.nodes[number].note(id(other), Evidence::Contact);
             }
         }
         for number in 0..size {

@@ -6,6 +6,7 @@ mod handover;
 mod leaving;
 mod model;
 mod network;
+mod newcomers;
 mod pauses;
 mod quotas;
 mod recycling;

@@ -14,7 +14,7 @@ use crate::node::{Body, CallId, Input, Message, Node, NodeId, Now, Output};
 use crate::random::Random;
 pub(super) use calls::stored;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashMap, VecDeque};
 
 /// How long a process waits for a decision.
 const DEADLINE_MS: u64 = 50;
@@ -38,6 +38,8 @@ pub(super) struct Network {
     pub(super) processes: Vec<Process>,
     /// Pairs of processes without a direct connection.
     pub(super) cut: Vec<(usize, usize)>,
+    /// The sender and the receiver of each message or ping that has arrived.
+    pub(super) contacts: BTreeSet<(usize, usize)>,
     pub(super) limits: Vec<Limit>,
     /// Permits that callers received, by limit and key.
     pub(super) received: HashMap<(usize, u8), u32>,
@@ -98,6 +100,7 @@ impl Network {
             now_ms: 1_000,
             processes: Vec::new(),
             cut: Vec::new(),
+            contacts: BTreeSet::new(),
             limits,
             received: HashMap::new(),
             replies: Vec::new(),
@@ -186,17 +189,6 @@ impl Network {
         self.runs(a)
             && self.runs(b)
             && (is_direct(a, b) || thirds.any(|third| is_direct(a, third) && is_direct(third, b)))
-    }
-
-    /// Counts the groups of processes that reach each other.
-    pub(super) fn count_splits(&mut self) {
-        let running: Vec<_> = self.alive().into_iter().filter(|&process| self.runs(process)).collect();
-        let is_first =
-            |(at, &process): (usize, &usize)| !running[..at].iter().any(|&other| self.reaches(process, other));
-        let groups = running.iter().enumerate().filter(|&each| is_first(each)).count().max(1);
-        let groups = u32::try_from(groups).unwrap();
-        self.partitions += groups.saturating_sub(self.groups);
-        self.groups = groups;
     }
 
     fn connect(&mut self, a: usize, b: usize) {
@@ -338,6 +330,7 @@ impl Network {
             if let Body::Undo { limit, key, .. } = &message.body {
                 self.undo_grant(from, limit, key);
             }
+            self.contact(from, to);
             self.input(to, Input::Received(id, message));
         }
     }

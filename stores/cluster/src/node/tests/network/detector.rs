@@ -1,12 +1,13 @@
 //! The failure detector of the simulated processes.
 
 use super::{Event, Network, pair};
+use crate::node::Evidence;
 
 /// After this time a process that does not answer is reported as down.
 const DETECTION_MS: u64 = 900;
 
 impl Network {
-    /// Closes silent links, and connects processes that reach each other.
+    /// Closes silent links. Connects and pings processes that reach each other.
     pub(super) fn supervise(&mut self) {
         self.count_splits();
         let alive = self.alive();
@@ -16,11 +17,22 @@ impl Network {
                     self.silent_since_ms.remove(&(a, b));
                     self.silent_since_ms.remove(&(b, a));
                     self.connect(a, b);
+                    self.contact(a, b);
+                    self.contact(b, a);
                 } else {
                     self.suspect(a, b);
                     self.suspect(b, a);
                 }
             }
+        }
+    }
+
+    /// Records that a frame has arrived, if the receiver has a link for it.
+    pub(super) fn contact(&mut self, from: usize, to: usize) {
+        if self.processes[to].links.contains_key(&from) {
+            let id = self.processes[from].node.id;
+            self.processes[to].node.note(id, Evidence::Contact);
+            self.contacts.insert((from, to));
         }
     }
 

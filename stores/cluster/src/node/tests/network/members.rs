@@ -1,7 +1,7 @@
 //! The membership of the simulated cluster as a whole.
 
-use super::Network;
-use crate::node::{Input, Mode};
+use super::{Event, Network};
+use crate::node::{Evidence, Input, Mode};
 
 impl Network {
     /// Returns the processes that run and are not leaving.
@@ -15,6 +15,28 @@ impl Network {
     pub(crate) fn is_needed(&self, process: usize) -> bool {
         let decides = |process: usize| self.runs(process) && self.processes[process].node.mode == Mode::Leading;
         decides(process) || (self.processes[process].node.is_leaving && !self.alive().into_iter().any(decides))
+    }
+
+    /// Counts the groups of processes that reach each other.
+    pub(crate) fn count_splits(&mut self) {
+        let running: Vec<_> = self.alive().into_iter().filter(|&process| self.runs(process)).collect();
+        let is_first =
+            |(at, &process): (usize, &usize)| !running[..at].iter().any(|&other| self.reaches(process, other));
+        let groups = running.iter().enumerate().filter(|&each| is_first(each)).count().max(1);
+        let groups = u32::try_from(groups).unwrap();
+        self.partitions += groups.saturating_sub(self.groups);
+        self.groups = groups;
+    }
+
+    /// Starts a process to which a neighbour advertises its connection with `other`, even if that has just exited.
+    pub(crate) fn start_knowing(&mut self, other: usize) {
+        let (new, id) = (self.processes.len(), self.processes[other].node.id);
+        self.start();
+        self.input(new, Input::Up(id));
+        self.processes[new].node.note(id, Evidence::Address);
+        if !self.processes[other].is_alive {
+            self.schedule(15, Event::Down(new, other));
+        }
     }
 
     /// Runs until all running processes have joined one leader, which has all their books.
