@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 from certificates import self_signed, signed_by
-from interpreter import printed
+from interpreter import printed, said
 from membership import assert_settles, wait_for_peer
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
@@ -50,7 +50,7 @@ def test_another_secret_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     give_up = time.monotonic() + 60
     while "secret" not in caplog.text and time.monotonic() < give_up:
         time.sleep(0.01)
-    assert "secret" in caplog.text
+    assert "refused a connection from 127.0.0.1: it has another secret" in caplog.text
     assert {vars(record)["ratelimit_warning"] for record in caplog.records} == {"store"}
     assert first.leave(timeout=60)
     assert second.leave(timeout=60)
@@ -200,6 +200,39 @@ def test_a_certificate_error_is_logged_with_its_cause(tmp_path: Path, caplog: py
         assert time.monotonic() < give_up, caplog.text
         time.sleep(0.01)
     assert (first.leave(timeout=60), second.leave(timeout=60)) == (True, True)
+
+
+@pytest.mark.parametrize("is_readable", [True, False])
+def test_a_rejected_renewal_warns_after_a_handshake_and_an_unreadable_file_does_not(
+    is_readable: bool, tmp_path: Path
+) -> None:
+    program = f"""
+        from pathlib import Path
+        from membership import wait_for_peer
+        from ratelimit import Cluster
+        files = {issue(tmp_path)!r}
+        values = {{option.removesuffix("_file"): Path(path).read_text() for option, path in files.items()}}
+        first = Cluster.join([], listen="127.0.0.1:0", **files)
+        key = Path(files["key_file"])
+        key.write_text("half a key") if {is_readable} else key.unlink()
+        wait_for_peer(Cluster.join([first.address], listen="127.0.0.1:0", **values))
+    """
+    log = said(program)
+    assert ("the changed files are not in use, because key cannot be used" in log) == is_readable
+    assert "cannot be reread" not in log
+
+
+def test_a_peer_that_closes_during_the_handshake_is_not_logged() -> None:
+    program = """
+        import socket
+        from ratelimit import Cluster
+        with socket.create_server(("127.0.0.1", 0)) as closing:
+            cluster = Cluster.join([f"127.0.0.1:{closing.getsockname()[1]}"], listen="127.0.0.1:0", secret="s" * 32)
+            for _ in range(2):
+                with closing.accept()[0] as connection:
+                    connection.recv(65536)
+    """
+    assert "closed the connection" not in said(program)
 
 
 DECIDER = """

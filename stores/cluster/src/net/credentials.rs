@@ -26,6 +26,8 @@ pub(crate) struct Credentials {
 struct Current {
     tls: Arc<Tls>,
     problems: Vec<String>,
+    /// Why changed files are not in use. A file that is merely unreadable has not changed.
+    rejection: Option<String>,
 }
 
 #[derive(Clone)]
@@ -50,7 +52,7 @@ impl fmt::Debug for Credentials {
 impl Credentials {
     /// Without `renew`, the settings never change.
     pub(crate) fn new(tls: Tls, renew: Option<Renew>) -> Credentials {
-        let current = Arc::new(Mutex::new(Current { tls: Arc::new(tls), problems: Vec::new() }));
+        let current = Arc::new(Mutex::new(Current { tls: Arc::new(tls), problems: Vec::new(), rejection: None }));
         Credentials { renew, current, reading: Mutex::default() }
     }
 
@@ -73,6 +75,11 @@ impl Credentials {
         problems
     }
 
+    /// Returns why the latest reading has rejected a renewal, if it has.
+    pub(crate) fn rejection(&self) -> Option<String> {
+        lock(&self.current).rejection.clone()
+    }
+
     fn start_or_join_reading(&self, renew: &Renew) -> Reading {
         let mut latest = lock(&self.reading);
         if let Some(reading) = &*latest
@@ -89,6 +96,7 @@ impl Credentials {
             if let Some(tls) = renewal.tls {
                 current.tls = Arc::new(tls);
             }
+            current.rejection = renewal.is_rejected.then(|| renewal.problems.join("; "));
             current.problems = renewal.problems;
             drop(finished);
         });
@@ -117,7 +125,7 @@ mod tests {
         assert_eq!(began.elapsed(), READ_TIMEOUT);
         assert_eq!(credentials.problems(), ["rereading the certificate files takes more than 1s"]);
 
-        disk.send(Renewal { tls: Some(tls()), problems: Vec::new() }).unwrap();
+        disk.send(Renewal { tls: Some(tls()), ..Renewal::default() }).unwrap();
         while !credentials.problems().is_empty() {
             std::thread::yield_now();
         }

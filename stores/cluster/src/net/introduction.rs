@@ -49,7 +49,7 @@ pub(crate) struct Introduction {
 #[derive(Debug)]
 pub(crate) enum HandshakeError {
     Io(io::Error),
-    /// The peer closed the connection, as it does for a wrong secret.
+    /// The peer closed the connection, as it does when it exits, or for a wrong secret.
     Closed,
     /// The peer accepted the connection and did not respond. The kernel accepts connections for a paused process.
     TimedOut,
@@ -69,9 +69,7 @@ impl fmt::Display for HandshakeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             HandshakeError::Io(error) => error.fmt(f),
-            HandshakeError::Closed => {
-                f.write_str("it closed the connection or did not answer; is its secret the same?")
-            }
+            HandshakeError::Closed => f.write_str("it closed the connection"),
             HandshakeError::TimedOut => {
                 write!(
                     f,

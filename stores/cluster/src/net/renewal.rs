@@ -41,6 +41,8 @@ pub(crate) struct Renewal {
     pub(crate) tls: Option<Tls>,
     /// Why a file's content is not in use.
     pub(crate) problems: Vec<String>,
+    /// Whether the files have changed and are not valid.
+    pub(crate) is_rejected: bool,
 }
 
 impl CertificateFiles {
@@ -68,7 +70,10 @@ impl CertificateFiles {
                     last_good.store(Arc::new(found));
                     renewal.tls = Some(tls);
                 }
-                Err(error) => renewal.problems.push(format!("the changed files are not in use, because {error}")),
+                Err(error) => {
+                    renewal.problems.push(format!("the changed files are not in use, because {error}"));
+                    renewal.is_rejected = true;
+                }
             }
         }
         renewal

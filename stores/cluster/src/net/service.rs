@@ -218,6 +218,12 @@ impl Service {
                 reason.push_str(&format!("; in this process, {problem}"));
             }
         }
+        // Otherwise nobody would learn of it until the old certificate expires.
+        if result.is_ok()
+            && let Some(problems) = credentials.rejection()
+        {
+            self.warn(&format!("this process keeps its last good certificate: {problems}"));
+        }
         result
     }
 
@@ -317,6 +323,8 @@ impl Service {
                 log::debug!("ratelimit cluster: no connection with {address}: {error}");
                 return self.hub.dialled(address, None, error.kind() == ErrorKind::ConnectionRefused);
             }
+            // The peer may be exiting. If the cause is a wrong secret, the peer logs it.
+            Err(HandshakeError::Closed) => return self.hub.dialled(address, None, false),
             Err(error) => {
                 self.warn(&format!("no connection with {address}: {error}"));
                 return self.hub.dialled(address, None, false);
