@@ -26,8 +26,8 @@ class Cluster(_ratelimit.Cluster):
     """A store for `shared` in which processes share exact limits without a server.
 
     One process is the leader, and the others query it. Call `Cluster.join` once per process and pass the result to each
-    limiter as `store`. A forked child joins automatically on its first call, and a process leaves when it exits. The
-    constructor is the low-level form of `join`.
+    limiter as `store`. A forked child joins automatically on its first call, and a normal exit leaves the cluster.
+    If your server skips `atexit`, call `leave_all`. The constructor is the low-level form of `join`.
 
     Args:
         addresses: The `host:port` addresses where peers may listen.
@@ -131,3 +131,20 @@ class Cluster(_ratelimit.Cluster):
             True if another process confirmed the handover or none remains. Otherwise permits may be granted again.
         """
         return await finish_in_loop(self._leave(timeout))
+
+    @classmethod
+    def leave_all(cls, timeout: float = 5) -> bool:
+        """Leaves every cluster of this process, also those opened by URL. Without a cluster it returns True at once.
+
+        Use it at shutdown if your server skips `atexit`, as uvicorn does. It blocks, also for a handover that is
+        already in progress. Leaving is final, and later calls to those clusters are store failures. So call it last,
+        from the main thread, and use `memory://` in tests.
+
+        Args:
+            timeout: How long to wait for confirmation, in seconds. Defaults to 5.
+
+        Returns:
+            True if, in each cluster, another process confirmed the handover or none remains. Otherwise permits may be
+            granted again.
+        """
+        return cls._leave_all(timeout)

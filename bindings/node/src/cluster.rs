@@ -76,6 +76,12 @@ pub fn leave(engine: &Engine, membership: &Membership, deadline_ms: i64) -> Resu
     engine.wait_for(Box::pin(async move { cluster.leave(deadline).await }))
 }
 
+/// Starts leaving all clusters of this process. The call's result is 1 if that of `leave` would be for each.
+#[napi(catch_unwind)]
+pub fn leave_all(engine: &Engine, deadline_ms: i64) -> Result<u32> {
+    engine.wait_for(Box::pin(ratelimit_any::leave_all_async(Duration::from_millis(deadline_ms.unsigned_abs()))))
+}
+
 /// Forwards the warnings of stores from the `log` crate to JavaScript.
 struct Forward;
 

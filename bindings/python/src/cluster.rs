@@ -13,6 +13,8 @@ use std::time::Duration;
 
 /// Stands in for no timeout: one year, the longest that a timer supports.
 const MAX_TIMEOUT: Duration = Duration::from_secs(31_536_000);
+/// Bounds the wait for a warning, because a signal handler may run while its own thread holds the log's lock.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The fields of `ratelimit.ClusterStatus`.
 pub(crate) type StatusFields = (Option<String>, bool, Vec<String>, Vec<String>);
@@ -76,8 +78,14 @@ impl Cluster {
 
     /// Leaves every cluster that this process has joined, blocking until done.
     #[staticmethod]
-    fn _leave_all(py: Python<'_>, seconds: u64) {
-        py.detach(|| ratelimit_any::leave_all(Duration::from_secs(seconds)));
+    fn _leave_all(py: Python<'_>, timeout: &Bound<'_, PyAny>) -> PyResult<bool> {
+        let timeout = number::timeout(timeout)?.unwrap_or(MAX_TIMEOUT);
+        let is_confirmed = py.detach(|| ratelimit_any::leave_all(timeout));
+        if !is_confirmed {
+            // The process may end without `atexit`, before another thread has logged the failure.
+            warning::flush(py, FLUSH_TIMEOUT);
+        }
+        Ok(is_confirmed)
     }
 
     /// The address on which this process listens.

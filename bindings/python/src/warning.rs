@@ -7,7 +7,7 @@ use pyo3::types::PyDict;
 use ratelimit_any::RuntimeThread;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 
 /// Logs a warning with its code. A call never fails because of it.
@@ -96,8 +96,14 @@ static HAS_ENDED: AtomicBool = AtomicBool::new(false);
 #[pyo3(name = "_detach")]
 pub(crate) fn detach(py: Python<'_>) {
     HAS_ENDED.store(true, Ordering::SeqCst);
+    flush(py, Duration::MAX);
+}
+
+/// Waits until the warnings in flight are logged.
+pub(crate) fn flush(py: Python<'_>, timeout: Duration) {
+    let began = Instant::now();
     py.detach(|| {
-        while PENDING.load(Ordering::SeqCst) > 0 {
+        while PENDING.load(Ordering::SeqCst) > 0 && began.elapsed() < timeout {
             sleep(Duration::from_millis(1));
         }
     });

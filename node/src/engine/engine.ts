@@ -31,6 +31,7 @@ export interface Native {
   inCluster(policies: Float64Array, options: Uint8Array, membership: object): number;
   join(addresses: readonly string[], options: Uint8Array, maxIdentities: number | undefined): object;
   leave(membership: object, deadlineMs: number): number;
+  leaveAll(deadlineMs: number): number;
   clusterStatus(limiter: number): ClusterStatus | null;
   share(limiter: number): number;
   openShared(handle: number): number;

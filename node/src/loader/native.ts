@@ -6,7 +6,7 @@ import { trustingRoots } from "./roots.js";
 
 declare const process: { readonly platform: string };
 
-type WithEngine = "inFile" | "inCluster" | "leave" | "clusterStatus" | "share" | "openShared";
+type WithEngine = "inFile" | "inCluster" | "leave" | "leaveAll" | "clusterStatus" | "share" | "openShared";
 
 /** What `bindings/node` exports. */
 export type Addon = {
@@ -47,6 +47,7 @@ export function useAddon(addon: Addon): void {
     inFile: guard(addon.inFile.bind(addon, engine)),
     inCluster: guard(addon.inCluster.bind(addon, engine)),
     leave: guard(addon.leave.bind(addon, engine)),
+    leaveAll: guard(addon.leaveAll.bind(addon, engine)),
     clusterStatus: guard((limiter: number) => addon.clusterStatus(engine, limiter)),
     share: guard(addon.share.bind(addon, engine)),
     openShared: guard(addon.openShared.bind(addon, engine)),

@@ -1,5 +1,5 @@
 import { type CallTarget, callAsync, poll } from "../time/calls.js";
-import type { Native } from "../engine/engine.js";
+import { type Native, platform } from "../engine/engine.js";
 import { checkOptions, duration, integer, invalid, wrongType } from "../engine/error.js";
 import { pack } from "../engine/key.js";
 import { native } from "../limiter/open.js";
@@ -94,7 +94,7 @@ const NO_LIMITER: CallTarget = { now: () => NaN, checkAlive() {}, manualClock: u
 
 /**
  * A group of processes that share exact limits peer to peer, without a server. Join once at startup, and pass the
- * cluster to `shared` as `store`. Requires the native addon.
+ * cluster to `shared` as `store`. Joining requires the native addon.
  */
 export class Cluster {
   readonly #membership: object;
@@ -118,6 +118,23 @@ export class Cluster {
     for (const address of addresses) if (typeof address !== "string") wrongType("addresses", address, "a string");
     if (maxIdentities !== undefined && integer("max_identities", maxIdentities) < 0) invalid("max_identities", maxIdentities);
     return new Cluster(network().join(addresses, pack(pairs(options)), maxIdentities));
+  }
+
+  /**
+   * Leaves every cluster of this process, also those opened by URL, and hands its counters over to the other members.
+   * Without a cluster it resolves to `true` at once, so the same shutdown code serves every store.
+   *
+   * It keeps the process alive until it ends, and also waits for a handover that is already in progress. Leaving is
+   * final, and later calls to those clusters are store failures, in worker threads too. So call it last, from the main
+   * thread, and use `memory://` in tests.
+   *
+   * @param deadlineMs - How long to wait for the confirmations, in milliseconds. Defaults to 5000.
+   * @returns Whether, in each cluster, another member confirmed the counters in time or no other member remains.
+   */
+  static async leaveAll(deadlineMs = 5000): Promise<boolean> {
+    const ms = duration("deadlineMs", deadlineMs);
+    if (platform.native === undefined) return true;
+    return (await callAsync(NO_LIMITER, () => poll(network().leaveAll(ms)))) === 1;
   }
 
   /**

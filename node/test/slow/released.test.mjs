@@ -14,7 +14,7 @@ const STRICT = ["--ignoreConfig", "--strict", "--exactOptionalPropertyTypes", "-
   "--lib", "es2022,esnext.disposable,dom"];
 
 for (const [flags, names] of [
-  [["--types", "", "--skipDefaultLibCheck"], ["program", "quotas", "edge", "usage", "held", "clocks", "pacing", "helpers", "own-database"]],
+  [["--types", "", "--skipDefaultLibCheck"], ["program", "quotas", "edge", "usage", "held", "clocks", "pacing", "helpers", "own-database", "leaving"]],
   [["--types", "node", "--skipLibCheck"], ["web", "metrics", "web-settle", "commands", "errors", "web-entries", "web-migration", "web-fastify", "warnings", "concurrency", "web-client-ip"]],
 ]) {
   test(`the released programs compile: ${names.join(", ")}`, async (context) => {

@@ -88,7 +88,7 @@ pub use concurrency::Concurrency;
 pub use handle::Handle;
 pub use options::Options;
 #[cfg(feature = "cluster")]
-pub use ratelimit_cluster::{Cluster, ClusterConfig, ClusterStatus, leave_all};
+pub use ratelimit_cluster::{Cluster, ClusterConfig, ClusterStatus, leave_all, leave_all_async};
 #[doc(inline)]
 pub use ratelimit_core::driver::CallError;
 pub use ratelimit_core::http::{DEFAULT_MAX_PAUSE_MS, pause_ms};

@@ -70,16 +70,24 @@ impl Drop for Joined {
 }
 
 /// Leaves every cluster that this process has joined, and blocks until that is done. Returns whether no counters were
-/// lost.
+/// lost. It also waits for a handover that is already in progress.
 ///
-/// Call it when the program exits. It must not run on a thread of a cluster's runtime.
-#[doc(hidden)]
+/// Call it last, because later calls to those clusters are store failures. It must not run on a thread of a
+/// cluster's runtime.
 pub fn leave_all(deadline: Duration) -> bool {
-    let services = std::mem::take(&mut *lock(&SERVICES.get(Mutex::default)));
-    let services: Vec<_> = services.iter().filter_map(Weak::upgrade).collect();
+    block_on(leave_all_async(deadline), deadline.saturating_add(CLOSING)).unwrap_or(false)
+}
+
+/// Like [`leave_all`], but without blocking. The caller needs no runtime.
+#[doc(hidden)]
+pub async fn leave_all_async(deadline: Duration) -> bool {
+    let services: Vec<_> = lock(&SERVICES.get(Mutex::default)).iter().filter_map(Weak::upgrade).collect();
     let tasks: Vec<_> = services.iter().map(|service| service.runtime.spawn(service.clone().leave(deadline))).collect();
-    let results = tasks.into_iter().map_while(|task| block_on(task, deadline.saturating_add(CLOSING)));
-    results.filter(|result| matches!(result, Ok(true))).count() == services.len()
+    let mut are_confirmed = true;
+    for task in tasks {
+        are_confirmed &= task.await.unwrap_or(false);
+    }
+    are_confirmed
 }
 
 /// Returns the function that rereads the certificate files, if there are any.

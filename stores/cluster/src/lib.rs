@@ -20,5 +20,5 @@ mod status;
 
 pub use cluster::Cluster;
 pub use config::ClusterConfig;
-pub use joined::leave_all;
+pub use joined::{leave_all, leave_all_async};
 pub use status::ClusterStatus;

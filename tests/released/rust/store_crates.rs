@@ -98,3 +98,8 @@ fn a_postgres_store_is_created_without_connecting() -> Result<(), OpenError> {
     let _: String = store.clone().describe();
     Ok(())
 }
+
+#[test]
+fn leaving_all_clusters() {
+    let _: [fn(Duration) -> bool; 2] = [ratelimit_any::leave_all, ratelimit_cluster::leave_all];
+}

@@ -1,5 +1,7 @@
 //! The background tasks of a process: listening, resolving, dialling, reading and timers.
 
+mod leaving;
+
 use crate::net::connection::lock;
 use crate::net::credentials::Credentials;
 use crate::net::fork::NotInherited;
@@ -12,6 +14,7 @@ use crate::net::lookups::{Lookups, Resolution, Resolver};
 use crate::net::roster::Roster;
 use crate::net::tls::Role;
 use crate::status::ClusterStatus;
+use leaving::Stage;
 use ratelimit_core::driver::without_password;
 use ratelimit_shared::above_standard_streams_async;
 use std::collections::VecDeque;
@@ -70,6 +73,7 @@ pub(crate) struct Service {
     tasks: Mutex<JoinSet<()>>,
     /// Changes when the process stops listening.
     closed: watch::Sender<bool>,
+    stage: watch::Sender<Stage>,
     start: Instant,
     roster: Mutex<Roster>,
     /// The latest warnings, oldest first.
@@ -95,8 +99,9 @@ impl Service {
     ) -> Arc<Service> {
         let (tasks, closed, start) = (Mutex::default(), watch::Sender::new(false), Instant::now());
         let roster = Mutex::new(Roster::new(&settings.addresses, settings.address, settings.announce));
+        let stage = watch::Sender::new(Stage::Running);
         let service =
-            Arc::new(Service { hub, settings, runtime, tasks, closed, start, roster, warned: Mutex::default() });
+            Arc::new(Service { hub, settings, runtime, tasks, closed, stage, start, roster, warned: Mutex::default() });
         service.spawn(service.clone().listen((NotInherited::new(&listener), listener)));
         service.spawn(service.clone().resolve(resolver));
         service.spawn(service.clone().search());
@@ -105,27 +110,6 @@ impl Service {
             service.spawn(service.clone().take_over(taken));
         }
         service
-    }
-
-    /// Hands the counters to a peer, then stops all connections and tasks. Returns whether no counters were lost.
-    pub(crate) async fn leave(self: Arc<Self>, deadline: Duration) -> bool {
-        let mut left = self.hub.left.subscribe();
-        self.hub.leave();
-        let _ = timeout(deadline, left.wait_for(Option::is_some)).await;
-        if self.hub.end_leaving(false) {
-            log::warn!(
-                "ratelimit cluster {}: no other process confirmed the counts of this one within {} ms; \
-                 its permits can be granted again",
-                self.settings.cluster,
-                deadline.as_millis()
-            );
-        }
-        // The port is free before the others notice that this process is gone.
-        self.closed.send_replace(true);
-        self.closed.closed().await;
-        self.hub.close();
-        lock(&self.tasks).abort_all();
-        *self.hub.left.borrow() == Some(true)
     }
 
     pub(crate) fn status(&self) -> ClusterStatus {
