@@ -153,7 +153,7 @@ test-wasi: ## The CLI compiled to WebAssembly
 test-c-memory: ## The C programs with clang, sanitizers and valgrind
 test-no-std: ## The core crate without the standard library
 test-loom: ## Every interleaving of two threads in the key table, with loom
-test-deploys: ## The stores while their clocks jump or the process is frozen, and the runbook
+test-deploys: ## The stores while their clocks jump or the process is frozen, rolling restarts, and the runbook
 test-leases: ## Python, Node.js and C workers share a concurrency limit, while some are killed
 test-databases: ## The examples of your own database, on SQLite, MariaDB and Memcached
 test-proxies: ## The manual's limits behind nginx, and with the headers of hosting platforms

@@ -190,8 +190,8 @@ REST = {
         "build-wheel build-venv-all build-linters",
     ),
     "test-deploys": Step(
-        unittest("tests/deploys", python="$BIN/python"),
-        "build-wheel",
+        NO_EXTRA_CAS + unittest("tests/deploys", python="$BIN/python"),
+        "build-wheel build-venv-all build-npm",
         "cc redis-server postgresql faketime",
         linux_only=True,
     ),
