@@ -1,6 +1,6 @@
 """Runs the Rust tests that have `#[ignore = "REASON"]`. Cargo itself cannot select tests by that reason.
 
-Standard input is the output of `cargo test --no-run --message-format json`. $ARGS narrows the tests by name.
+Standard input is the output of `cargo test --no-run --message-format json`.
 """
 
 import argparse
@@ -41,7 +41,9 @@ def main() -> None:
     parser.add_argument("--reason", action="append", required=True)
     parser.add_argument("--exclude", nargs="+", default=[], metavar="PROGRAM")
     parser.add_argument("--threads", type=int, default=THREADS)
-    given, filters = parser.parse_args(), shlex.split(os.environ.get("ARGS", ""))
+    parser.add_argument("--filters", default="", help="narrows the tests by name, as for `cargo test`")
+    given = parser.parse_args()
+    filters = shlex.split(given.filters)
     failures, count = [], 0
     for built in map(json.loads, sys.stdin.readlines()):
         if not (built.get("executable") and built["profile"]["test"]) or built["target"]["name"] in given.exclude:

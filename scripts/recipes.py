@@ -1,6 +1,7 @@
 """What a step is, its environment, and the kinds of script that several steps in steps.py use."""
 
 import os
+import re
 import sys
 from dataclasses import dataclass
 
@@ -40,6 +41,10 @@ class Step:
     @property
     def fits_system(self) -> bool:
         return sys.platform == "linux" or not self.linux_only
+
+    @property
+    def uses_args(self) -> bool:
+        return re.search(r"\$\{?ARGS\b", self.script) is not None
 
 
 def environment() -> dict[str, str]:
@@ -133,7 +138,8 @@ def test_programs(name: str, selection: str) -> str:
 def ignored(*reasons: str, programs: str = "rust", options: str = "") -> str:
     """Runs the Rust tests that are ignored for one of these reasons. `programs` is a name of `test_programs`."""
     selected = " ".join(f'--reason "{reason}"' for reason in reasons)
-    return f'"$PYTHON" scripts/ignored_tests.py {selected} {options} <"$CARGO_TARGET_DIR/{programs}-tests.json"\n'
+    listing = f'"$CARGO_TARGET_DIR/{programs}-tests.json"'
+    return f'"$PYTHON" scripts/ignored_tests.py {selected} {options} --filters="$ARGS" <{listing}\n'
 
 
 def build_release(commit: str) -> Step:

@@ -183,6 +183,14 @@ class Run:
         return lines, passed, failed
 
 
+def reject_unused_args(names: list[str]) -> None:
+    """Exits if ARGS would select nothing. Builds and checks inherit it from other targets, such as `search-web`."""
+    args = os.environ.get("ARGS")
+    tests = [name for name in names if not steps.STEPS[name].is_build and name not in steps.CHECK]
+    if args and tests and not any(steps.STEPS[name].uses_args for name in tests):
+        sys.exit(f"ARGS is {args!r}, but {', '.join(tests)} cannot select tests: leave ARGS out to run them all")
+
+
 def main(arguments: list[str]) -> int:
     asked = {name: steps.GROUPS.get(name, [name]) for name in arguments if name != "--tools"}
     names = [name for group in asked.values() for name in group]
@@ -197,6 +205,7 @@ def main(arguments: list[str]) -> int:
     if "--tools" in arguments:
         tools.install(run.tools_of(names), is_asked_for=True)
         sys.exit("\n".join(f"missing: {line}" for line in tools.advice(run.tools_of(names))) or 0)
+    reject_unused_args(names)
     if os.environ.get("BUILD") == "no":
         run.results = {name: Result("ok", "as it was") for name in run.plan(names) if run.known[name].is_build}
     begun = time.monotonic()

@@ -16,7 +16,7 @@ import recipes
 import steps
 import tools
 from recipes import Step
-from run import Run, main
+from run import Run, main, reject_unused_args
 
 ABSENT = {"absent-a": tools.Tool("a", "a"), "absent-b": tools.Tool("b", "b")}
 
@@ -50,12 +50,19 @@ class Runner(unittest.TestCase):
             tempfile.TemporaryDirectory() as target,
             mock.patch.object(tools, "TARGET", Path(target)),
             mock.patch.dict(steps.STEPS, a=Step("echo the cause; false"), b=Step("true")),
-            mock.patch.dict(os.environ, CI="true"),
+            mock.patch.dict(os.environ, CI="true", ARGS=""),
             mock.patch("signal.signal"),
             contextlib.redirect_stdout(io.StringIO()) as output,
         ):
             self.assertEqual(main(["a", "b"]), 1)
         self.assertIn("a:\n    | the cause\nto run again: make a\n", output.getvalue().partition("Summary")[2])
+
+    @mock.patch.dict(os.environ, ARGS="-k refund")
+    def test_args_is_rejected_if_tests_are_selected_and_none_uses_it(self) -> None:
+        with mock.patch("signal.signal"), self.assertRaisesRegex(SystemExit, "'-k refund', but test-model cannot"):
+            main(["test-model"])
+        for names in ("build-wheel", "check-rust", "test-redis", "test-javascript", "test-model test-python"):
+            reject_unused_args(names.split())
 
     def test_a_step_follows_another_only_if_that_runs_and_even_if_it_fails(self) -> None:
         done = run(a=Step("true", follows="b absent"), b=Step("sleep 0.2; false"))

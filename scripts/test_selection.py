@@ -1,7 +1,6 @@
 """No test is left out of CI by the way that it is marked or placed, and a release waits for nothing unstable."""
 
 import json
-import os
 import re
 import subprocess
 import sys
@@ -22,8 +21,7 @@ def run_ignored(source: str) -> "subprocess.CompletedProcess[str]":
         target = {"name": "tests", "src_path": "main.rs"}
         built = {"executable": program, "manifest_path": program, "profile": {"test": True}, "target": target}
         command = [sys.executable, f"{ROOT}/scripts/ignored_tests.py", "--reason", "slow"]
-        env = {**os.environ, "ARGS": ""}
-        return subprocess.run(command, input=json.dumps(built), env=env, text=True, capture_output=True)
+        return subprocess.run(command, input=json.dumps(built), text=True, capture_output=True)
 
 
 class Selection(unittest.TestCase):

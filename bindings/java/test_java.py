@@ -145,8 +145,10 @@ class JavaLibrary(unittest.TestCase):
             output = maven(f"-Dlibrary.folder={BUILT}", f"-Dtest.postgres={url}", "install")
         print(re.findall(r"Tests run: .*", output)[-1])
 
-    @unittest.skipUnless(JAVA_21.exists(), "needs JDK 21: make tools FOR=test-java")
     def test_virtual_threads_are_not_pinned_on_jdk_21(self) -> None:
+        if not JAVA_21.exists():
+            print("NOT RUN: the tests of virtual threads, which need JDK 21: make tools FOR=test-java")
+            self.skipTest("JDK 21 is missing")
         one_carrier = "-Djdk.virtualThreadScheduler.parallelism=1 -Djdk.virtualThreadScheduler.maxPoolSize=1"
         options = [f"-Djvm={JAVA_21}", f"-DargLine={one_carrier}", "-Dtest=VirtualThreads*Test"]
         output = maven(f"-Dlibrary.folder={BUILT}", *options, "surefire:test")
