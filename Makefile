@@ -53,6 +53,8 @@ test: ## Test the core, C, Python, JavaScript and the Redis store
 test-all: ## Run every test
 	@$(RUN) test test-python-newest test-rest test-burst
 
+test-manual: ## Run every test and check that reads a page of the manual
+
 check: ## Check formatting, lints, types, workflows, the documentation site and generated files. Changes no source file
 	@$(RUN) check
 
@@ -135,6 +137,7 @@ test-python-types: ## The type stubs, and programs written for released versions
 test-javascript-slow: ## The npm package: memory leaks, released programs, and the HTTP vectors in each framework
 test-javascript-stores: ## The npm package with the Redis, PostgreSQL and cluster stores
 test-javascript-package: ## The npm package as installed and bundled, its CLI, and the examples in the manual
+test-javascript-manual: ## The manual's examples with JavaScript middleware and edge workers
 test-web: ## The same fixed and generated requests against the Rust, Python and JavaScript middleware
 test-peers-python: ## Generated applications with our middleware, and with Flask-Limiter, slowapi and django-ratelimit
 test-peers-javascript: ## The same with express-rate-limit, @fastify/rate-limit and @nestjs/throttler

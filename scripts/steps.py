@@ -153,7 +153,10 @@ REST = {
     # Early, because the checks with cargo follow its build.
     "test-cluster-model": Step('"$RATELIMIT_BUILT/cluster-model" all', "build-examples"),
     "test-runtimes": Step(
-        node_test("runtimes"), "build-npm-archives build-runtimes build-wheel", "redis-server", wants="chromium"
+        node_test("runtimes --without=runtimes/manual"),
+        "build-npm-archives build-runtimes build-wheel",
+        "redis-server",
+        wants="chromium",
     ),
     "test-c-memory": over_c('"$PYTHON" tests/c/run.py --memory $ARGS', "clang valgrind"),
     "test-postgres": Step(
@@ -166,6 +169,7 @@ REST = {
     "test-javascript-package": Step(
         node_test("packaging"), "build-npm-archives build-packaging", "redis-server openssl"
     ),
+    "test-javascript-manual": Step(node_test("runtimes/manual"), "build-npm build-runtimes", "redis-server"),
     "test-javascript-stores": Step(node_test("stores"), "build-npm", "redis-server postgresql"),
     "test-javascript-slow": Step(node_test("slow"), "build-npm"),
     "test-python-web": Step(pytest(PYTHON_WEB), "build-wheel build-venv-all", wants="redis-server curl"),
@@ -466,10 +470,24 @@ FORMAT = build(
     "cargo rustfmt node",
 )
 
+# The steps that read a page, except those for other systems and those that repeat a suite on newer versions.
+MANUAL = [
+    *["check-project", "check-version", "check-python", "check-docs"],
+    *["test-python", "test-python-web", "test-python-slow", "test-peers-python", "test-burst-python"],
+    *["test-javascript", "test-javascript-manual", "test-javascript-package", "test-javascript-stores"],
+    *["test-runtimes", "test-peers-javascript", "check-oldest-javascript"],
+    *["test-web", "test-logins", "test-logins-compiled", "test-proxies", "check-other-proxies"],
+    *["test-databases", "test-deploys", "test-command", "test-scripts"],
+    *["test-rust", "test-redis", "test-redis-others", "test-valkey", "check-rust-projects"],
+    *["test-c-header", "test-c-install", "test-go", "test-java"],
+    *["test-ruby", "test-php", "test-luajit", "test-languages-page"],
+]
+
 STEPS = {**BUILDS, **TEST, **REST, **NEWEST, **BURST, **PLATFORMS, **LATEST, **CHECK, **PACKAGES, "format": FORMAT}
 GROUPS = {
     "test": list(TEST),
     "test-rest": list(REST),
+    "test-manual": MANUAL,
     "test-burst": list(BURST),
     "test-platforms": list(PLATFORMS),
     "test-latest": list(LATEST),

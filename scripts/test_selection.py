@@ -63,8 +63,14 @@ class Selection(unittest.TestCase):
         scripts = [step.script for step in (steps.TEST | steps.REST | steps.BURST | steps.PACKAGES).values()]
         files = subprocess.check_output(["git", "ls-files", "*.test.mjs"], cwd=ROOT / "node/test", text=True).split()
         self.assertTrue(files)
-        for directory in {Path(file).parts[0] for file in files}:
+        for directory in {Path(file).parts[0] for file in files} - {"runtimes"}:
             self.assertIn(recipes.node_test(directory), scripts)
+        for half in ("runtimes --without=runtimes/manual", "runtimes/manual"):
+            self.assertIn(recipes.node_test(half), scripts)
+
+    def test_each_group_names_known_steps_once(self) -> None:
+        for group, names in steps.GROUPS.items():
+            self.assertCountEqual(names, steps.STEPS.keys() & names, group)
 
     def test_the_burst_tests_run_before_a_release_but_no_publishing_workflow_waits_for_them(self) -> None:
         def steps_in(name: str) -> set[str]:

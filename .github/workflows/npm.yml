@@ -28,7 +28,7 @@ jobs:
       RELEASE: "yes"
       TESTS: >-
         test-javascript test-javascript-stores test-javascript-slow test-javascript-package
-        test-runtimes test-wasi
+        test-javascript-manual test-runtimes test-wasi
     steps:
       - uses: actions/checkout@v7
       - uses: ./.github/actions/pin-rust
