@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log"
+	"math/rand"
 	"net"
 	"os"
 	"os/exec"
@@ -26,14 +27,23 @@ func expectError(t *testing.T, err, kind error, text string) {
 	}
 }
 
+// freeAddress reserves a port until the test ends. scripts/ports.py explains the rule.
 func freeAddress(t *testing.T) string {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	random := rand.New(rand.NewSource(time.Now().UnixNano()))
+	for _, offset := range random.Perm(10_000) {
+		address := "127.0.0.1:" + strconv.Itoa(10_000+offset)
+		reservation, err := net.ListenPacket("udp", address)
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { reservation.Close() })
+		if probe, err := net.Listen("tcp", address); err == nil {
+			probe.Close()
+			return address
+		}
 	}
-	address := free.Addr().String()
-	free.Close()
-	return address
+	t.Fatal("found no free port")
+	return ""
 }
 
 // fileStoreDir returns a directory for a file store, or skips the test on a system that has none.

@@ -163,7 +163,7 @@ fn warnings_of_a_cluster_and_of_a_limiter_without_a_callback_go_to_the_function_
     assert_eq!(unsafe { ratelimit_new_from_text(text.as_ptr().cast(), text.len(), &mut small) }, RATELIMIT_OK);
     assert!(warnings.try_iter().any(|text| text.ends_with("a capacity of 50 would reach its rate")));
     free(small);
-    let first = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let first = format!("127.0.0.1:{}", ratelimit_testkit::free_port());
     let stores =
         [format!("cluster://?listen={first}&name=one"), format!("cluster://{first}?listen=127.0.0.1:0&name=two")];
     let limiters = stores.map(|store| with(config(&DAILY), &[("name", "login"), ("store", &store)]));

@@ -93,7 +93,7 @@ fn a_late_count_decides_an_asynchronous_call_but_an_overdue_function_is_not_star
     // SAFETY: the pointer is to a decision.
     let by_store = limiters.iter().filter(|_| !unsafe { ratelimit_is_degraded(&next(&answers)) }).count() as u64;
     limiters.into_iter().for_each(free);
-    assert_eq!(by_store, counts.lock().expect("no test panicked").values().sum());
+    assert_eq!(by_store, counts.lock().expect("no test panicked").values().sum::<u64>());
     assert!(by_store <= 16, "{by_store}");
 }
 

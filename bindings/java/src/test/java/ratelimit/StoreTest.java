@@ -5,8 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -131,10 +129,7 @@ class StoreTest {
 
     @Test
     void aClusterWarnsAndCanBeLeft() throws Exception {
-        String first;
-        try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            first = "127.0.0.1:" + free.getLocalPort();
-        }
+        String first = "127.0.0.1:" + Ports.free();
         CountDownLatch warned = new CountDownLatch(1);
         Logger logger = Logger.getLogger("ratelimit");
         logger.setFilter(entry -> {
