@@ -27,13 +27,13 @@ def program_of(page: manual.Markdown) -> str:
 
 def configuration() -> str:
     """Returns the quick start's key and group, without the limit in the block's last paragraph."""
-    block = manual.page(QUICK_START).blocks("python")[1]
+    block = manual.page(QUICK_START).section("Share the limit through Redis").block("python")
     return block.rpartition("\n\n")[0] + "\n"
 
 
 def pasted(recipe: str, first_line: int = 0) -> str:
     """Returns the quick start's application with a recipe in place of its limit, starting at `first_line`."""
-    application = manual.page(QUICK_START).blocks("python")[0]
+    application = manual.page(QUICK_START).section("Add a limit").block("python")
     before, after = LIMIT_LINE.split(application)
     if "by_ip(" not in recipe:
         before += configuration()

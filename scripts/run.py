@@ -184,7 +184,7 @@ class Run:
 
 
 def reject_unused_args(names: list[str]) -> None:
-    """Exits if ARGS would select nothing. Builds and checks inherit it from other targets, such as `search-web`."""
+    """Exits if ARGS would select nothing. Builds and `make check` may inherit it, as from `search-web`."""
     args = os.environ.get("ARGS")
     tests = [name for name in names if not steps.STEPS[name].is_build and name not in steps.CHECK]
     if args and tests and not any(steps.STEPS[name].uses_args for name in tests):

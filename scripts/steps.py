@@ -478,7 +478,7 @@ MANUAL = [
     *["test-runtimes", "test-peers-javascript", "check-oldest-javascript"],
     *["test-web", "test-logins", "test-logins-compiled", "test-proxies", "check-other-proxies"],
     *["test-databases", "test-deploys", "test-command", "test-scripts"],
-    *["test-rust", "test-redis", "test-redis-others", "test-valkey", "check-rust-projects"],
+    *["test-rust", "test-rust-slow", "test-redis", "test-redis-others", "test-valkey", "check-rust-projects"],
     *["test-c-header", "test-c-install", "test-go", "test-java"],
     *["test-ruby", "test-php", "test-luajit", "test-languages-page"],
 ]

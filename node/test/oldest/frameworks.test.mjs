@@ -31,7 +31,7 @@ async function checkLogin(app) {
 }
 
 test("the installed versions are the oldest in package.json and in the manual", () => {
-  const manual = readManual("docs/languages/javascript-web.md").text;
+  const manual = readManual("docs/languages/javascript-web.md").text.replaceAll("\n", " ");
   for (const name of ["express", "fastify", "koa", "hono", "next", "@nestjs/common", "@nestjs/core"]) {
     const version = manifestOf(name).version.replace(/(\.0)+$/, "");
     // A narrower range would fail the installation of programs that use no middleware.

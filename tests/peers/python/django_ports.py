@@ -10,7 +10,7 @@ import django_sites  # noqa: F401
 from django.core.handlers.wsgi import WSGIHandler
 from django.test import override_settings
 from django.urls import path
-from ports import LONG, SHORT, Port, identify, run_example
+from porting import LONG, SHORT, Port, identify, run_example
 from traffic import call_wsgi
 
 # `django_sites` configures Django, but it also stops the peer's clock.

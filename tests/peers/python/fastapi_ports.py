@@ -3,7 +3,7 @@
 from functools import partial
 
 from fastapi import Request
-from ports import LONG, SHORT, Port, run_example
+from porting import LONG, SHORT, Port, run_example
 from ratelimit.web import RateLimitMiddleware
 from traffic import call_asgi
 

@@ -3,7 +3,7 @@
 from functools import partial
 
 from flask import Blueprint, g, request
-from ports import GUIDE, LONG, SHORT, Port, identify, run_example
+from porting import GUIDE, LONG, SHORT, Port, identify, run_example
 from traffic import call_wsgi
 
 DEFAULT = 'shop.config["RATELIMIT_DEFAULT"] = '

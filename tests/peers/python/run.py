@@ -8,7 +8,7 @@ import sys
 from concurrent.futures import ProcessPoolExecutor
 
 import generate
-import ports
+import porting
 from compare import compare, shrink
 from description import show
 
@@ -60,7 +60,7 @@ def run_ports(peer: str) -> tuple[int, int]:
     """Returns the numbers of the guide's ports for a peer, and of those that fail."""
     logging.disable()
     applications = importlib.import_module(PORTS[peer]).PORTS
-    return len(applications), ports.count_failures(peer, applications)
+    return len(applications), porting.count_failures(peer, applications)
 
 
 def main() -> int:

@@ -16,10 +16,11 @@ import { warnings } from "../../support/web-warnings.mjs";
 const section = readManual("docs/guides/migrating-javascript.md", "Coming from the Fastify plugin");
 const rows = section.rows().map(([theirs, ours]) => ({ theirs, ours }));
 
-// The page for all migrations has the options for store failures.
+// The page for all migrations has the options for store failures and preflights.
 const failures = readManual("docs/guides/migrating.md", "When the store fails");
 const whenFailing = failures.codeInRow("@fastify/rate-limit");
 const whenSkipping = failures.codeInRow("skipOnError: true");
+assert.equal(readManual("docs/guides/migrating.md").inline("count_preflight"), "count_preflight");
 const commonRows = [
   { theirs: "`skipOnError: false`", ours: `\`onStoreError: ${whenFailing}\`` },
   { theirs: "`skipOnError: true`", ours: `\`onStoreError: ${whenSkipping}\`` },
