@@ -76,7 +76,7 @@ pub fn leave(engine: &Engine, membership: &Membership, deadline_ms: i64) -> Resu
     engine.wait_for(Box::pin(async move { cluster.leave(deadline).await }))
 }
 
-/// Starts leaving all clusters of this process. The call's result is 1 if that of `leave` would be for each.
+/// Starts leaving all clusters. The call's result is 1 if each handover was confirmed, or no other member remains.
 #[napi(catch_unwind)]
 pub fn leave_all(engine: &Engine, deadline_ms: i64) -> Result<u32> {
     engine.wait_for(Box::pin(ratelimit_any::leave_all_async(Duration::from_millis(deadline_ms.unsigned_abs()))))

@@ -207,6 +207,7 @@ def test_a_rejected_renewal_warns_after_a_handshake_and_an_unreadable_file_does_
     is_readable: bool, tmp_path: Path
 ) -> None:
     program = f"""
+        import socket
         from pathlib import Path
         from membership import wait_for_peer
         from ratelimit import Cluster
@@ -215,6 +216,10 @@ def test_a_rejected_renewal_warns_after_a_handshake_and_an_unreadable_file_does_
         first = Cluster.join([], listen="127.0.0.1:0", **files)
         key = Path(files["key_file"])
         key.write_text("half a key") if {is_readable} else key.unlink()
+        # This causes another warning just before.
+        with socket.create_connection(first.address.split(":")) as stranger:
+            stranger.sendall(b"not TLS")
+            stranger.recv(100)
         wait_for_peer(Cluster.join([first.address], listen="127.0.0.1:0", **values))
     """
     log = said(program)

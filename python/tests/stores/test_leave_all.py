@@ -69,7 +69,9 @@ print(Cluster.leave_all(0.05), first.done())
 peer.send_signal(signal.SIGCONT)
 print(Cluster.leave_all(60), first.result())
 """
-    assert printed(WITH_PAUSED_PEER + program) == "False False\nTrue True\n"
+    log = said(WITH_PAUSED_PEER + program)
+    assert log.startswith("False False\nTrue True\n")
+    assert "no other process confirmed the counts of this one within 50 ms" in log
 
 
 @needs_signals

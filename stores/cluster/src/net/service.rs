@@ -202,11 +202,11 @@ impl Service {
                 reason.push_str(&format!("; in this process, {problem}"));
             }
         }
-        // Otherwise nobody would learn of it until the old certificate expires.
+        // The next handshake may come after the old certificate has expired, so no other warning may suppress this one.
         if result.is_ok()
             && let Some(problems) = credentials.rejection()
         {
-            self.warn(&format!("this process keeps its last good certificate: {problems}"));
+            self.warn_with_gap(&format!("this process keeps its last good certificate: {problems}"), Duration::ZERO);
         }
         result
     }
@@ -366,9 +366,14 @@ impl Service {
 
     /// Logs a warning, at most one a second, and the same one once a minute.
     fn warn(&self, text: &str) {
+        self.warn_with_gap(text, Duration::from_secs(1));
+    }
+
+    /// Logs a warning, unless another was logged within `gap`, or the same one within a minute.
+    fn warn_with_gap(&self, text: &str, gap: Duration) {
         let mut warned = lock(&self.warned);
         warned.retain(|(at, _)| at.elapsed() < REPEAT_WARNING);
-        if warned.iter().all(|(at, said)| said != text && at.elapsed() >= Duration::from_secs(1)) {
+        if warned.iter().all(|(at, said)| said != text && at.elapsed() >= gap) {
             warned.push((Instant::now(), text.into()));
             drop(warned);
             self.log(text);

@@ -24,8 +24,7 @@ impl Service {
             self.hand_over(deadline).await;
             self.stop().await;
         } else {
-            let mut stage = self.stage.subscribe();
-            let _ = timeout(deadline, stage.wait_for(|stage| *stage == Stage::Stopped)).await;
+            self.wait_until_stopped(deadline).await;
         }
         *self.hub.left.borrow() == Some(true)
     }
@@ -46,11 +45,24 @@ impl Service {
         self.hub.leave();
         let _ = timeout(deadline, left.wait_for(Option::is_some)).await;
         if self.hub.end_leaving(false) {
-            self.log(&format!(
-                "no other process confirmed the counts of this one within {} ms; its permits can be granted again",
-                deadline.as_millis()
-            ));
+            self.log_unconfirmed(deadline);
         }
+    }
+
+    async fn wait_until_stopped(&self, deadline: Duration) {
+        let mut stage = self.stage.subscribe();
+        let _ = timeout(deadline, stage.wait_for(|stage| *stage == Stage::Stopped)).await;
+        // This caller may end the process before the first one can log its failure.
+        if self.hub.left.borrow().is_none() {
+            self.log_unconfirmed(deadline);
+        }
+    }
+
+    fn log_unconfirmed(&self, deadline: Duration) {
+        self.log(&format!(
+            "no other process confirmed the counts of this one within {} ms; its permits can be granted again",
+            deadline.as_millis()
+        ));
     }
 
     async fn stop(&self) {
