@@ -1,4 +1,4 @@
-// Ports for the servers that tests start. scripts/ports.py explains the rule, which Python's and Rust's tests share.
+// Ports for the servers that tests start. scripts/ports.py explains the rule, which all languages share.
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
