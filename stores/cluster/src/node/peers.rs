@@ -104,7 +104,7 @@ pub(super) struct Peers {
     absent: BTreeMap<NodeId, Peer>,
     /// The latest `lost_at_ms` in `absent`.
     last_lost_ms: Option<u64>,
-    /// Each `report_ms` in `absent` that had not ended at the last change.
+    /// A cache of the unexpired `report_ms` in `absent`, so that a decision need not scan it.
     reports_ms: Vec<Range<u64>>,
     /// Makes sweeps drop no share of a busy key, as in older releases.
     #[cfg(test)]
@@ -149,13 +149,16 @@ impl Peers {
 
     pub(super) fn set_down(&mut self, id: NodeId, now_ms: u64) {
         let Some(mut peer) = self.members.remove(&id) else { return };
-        if !peer.is_leaving {
+        let is_lost = !peer.is_leaving;
+        if is_lost {
             peer.lost_at_ms = Some(now_ms);
             peer.was_lost = true;
             self.last_lost_ms = Some(now_ms);
         }
         self.absent.insert(id, Peer { is_open: false, has_joined: false, transfer: None, ..peer });
-        self.update_reports(now_ms);
+        if is_lost {
+            self.update_reports(now_ms);
+        }
     }
 
     pub(super) fn set_ended(&mut self, id: NodeId, exit: Exit, now_ms: u64) {
@@ -169,8 +172,11 @@ impl Peers {
     /// Records what was seen of a process, unless it is unknown.
     pub(super) fn note(&mut self, id: NodeId, evidence: Evidence, now_ms: u64) {
         if self.find(id).is_some_and(|peer| peer.acquaintance.evidence < evidence) {
-            self.get(id).acquaintance.evidence = evidence;
-            self.update_reports(now_ms);
+            let peer = self.get(id);
+            peer.acquaintance.evidence = evidence;
+            if peer.lost_at_ms.is_some() {
+                self.update_reports(now_ms);
+            }
         }
     }
 
