@@ -27,9 +27,10 @@ PAGE = manual.page("docs/guides/troubleshooting.md")
 POLICY = "sliding 5/minute"
 
 
-def run(marker: str, shown: str, address: str) -> str:
-    """Runs the page's command that has `marker`, with the address of the test's server, and returns its output."""
-    command = PAGE.block("sh", containing=marker)
+def run(start: str, shown: str, address: str) -> str:
+    """Runs the page's command that begins so, with the address of the test's server, and returns its output."""
+    command = PAGE.block("sh", containing=start)
+    assert command.startswith(start)
     assert shown in command
     script = 'ratelimit() { "$PYTHON" -m ratelimit "$@"; }\n' + command.replace(shown, address)
     # Without the rest of the environment, curl uses no proxy.
