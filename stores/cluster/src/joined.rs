@@ -70,7 +70,7 @@ impl Drop for Joined {
 }
 
 /// Leaves every cluster that this process has joined, and blocks until that is done. Returns whether no counters were
-/// lost. It also waits for a handover that is already in progress.
+/// lost. It also waits for a handover that is already in progress, up to `deadline`.
 ///
 /// Call it last, because later calls to those clusters are store failures. It must not run on a thread of a
 /// cluster's runtime.

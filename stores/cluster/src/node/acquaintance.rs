@@ -1,8 +1,10 @@
 //! Whether a lost process is reported: by `degraded`, in the status and in the log.
 //!
-//! A process that joins while another leaves can learn of it, and yet miss its farewell. So the loss of a process that
-//! has sent nothing beyond the handshake is reported only if it may be unreachable instead. No wait and no share
-//! depends on this.
+//! A process that joins while another leaves can learn of it, but miss the Hello that announces its exit. So the loss
+//! of a process that has sent nothing beyond the handshake is reported only if it may still be running. A firewall
+//! that starts to reject connections at that moment looks like an exit.
+//!
+//! Reported or not, a lost process is still waited for, and its shares are kept.
 
 /// The time to find a port closed. The first dial may still reach the closing process, and is then repeated.
 const DIAL_MS: u64 = 1_000;

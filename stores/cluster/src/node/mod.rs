@@ -249,7 +249,7 @@ impl Node {
         std::mem::take(&mut self.outputs)
     }
 
-    /// Records what was seen of another process. It is no step, because it only affects whether a loss is reported.
+    /// Records what was seen of another process. This only affects whether its loss is reported.
     pub(crate) fn note(&mut self, peer: NodeId, evidence: Evidence) {
         self.peers.note(peer, evidence, self.now.mono_ms);
     }
