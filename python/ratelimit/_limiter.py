@@ -95,9 +95,9 @@ class Limiter(_ratelimit.Limiter, Handle):
         >>> refused = limiter.check_at("ada", 15_500)
         >>> bool(refused), refused.kind, refused.retry_after
         (False, 'denied', 44.5)
-        >>> Limiter("5 per fortnight")
+        >>> Limiter("sliding 5 per fortnight")
         Traceback (most recent call last):
-        ValueError: policies: expected a number or a unit: ms, s, m, h or d (at offset 6)
+        ValueError: policies: expected a number or a unit: ms, s, m, h or d (at offset 14)
     """
 
     def with_limits(self, policies: str | Policy | Iterable[Policy], /) -> "Limiter":

@@ -151,7 +151,7 @@ impl<'a> Part<'a> {
         }
         let unit_ms = unit_ms(word)
             .or((!is_fixed && is_name(word, "week")).then_some(7 * DAY_MS))
-            .ok_or_else(|| tokens.expected(advice::unit(tokens.rest(), count.is_some(), is_fixed)))?;
+            .ok_or_else(|| tokens.expected(advice::unit(tokens.rest(), count.map(Number::value), is_fixed)))?;
         tokens.advance();
         let length_ms = times.saturating_mul(unit_ms);
         let window = match algorithm == Algorithm::Sliding && tokens.take_word("by") {
@@ -356,7 +356,20 @@ mod tests {
             ),
             ("5:s", "policies: expected '/' or 'per' (at offset 1)"),
             ("bucket 5:s", "policies: expected '/', 'per' or '+' (at offset 8)"),
-            ("5/", "policies: expected a number or a unit: ms, s, m, h or d (at offset 2)"),
+            (
+                "100/mo",
+                "policies: expected a number or a unit: ms, s, m, h or d; for a calendar window write week, month or \
+                year (at offset 4)",
+            ),
+            (
+                "100/1mo",
+                "policies: expected a unit: ms, s, m, h or d; for a calendar window write week, month or year \
+                (at offset 5)",
+            ),
+            ("100/2mo", "policies: expected a unit: ms, s, m, h or d (at offset 5)"),
+            ("sliding 100/mo", "policies: expected a number or a unit: ms, s, m, h or d (at offset 12)"),
+            ("bucket 100/1mo", "policies: expected a unit: ms, s, m, h or d (at offset 12)"),
+            ("bucket 5/", "policies: expected a number or a unit: ms, s, m, h or d (at offset 9)"),
             ("5/2 weeks", "policies: expected a unit: ms, s, m, h or d; for 2 weeks write 14d (at offset 4)"),
             ("5/60", "policies: expected a unit: ms, s, m, h or d; for 60 seconds write 60s (at offset 4)"),
             ("5/60x", "policies: expected a unit: ms, s, m, h or d (at offset 4)"),

@@ -41,8 +41,8 @@ pub(super) fn per(rest: &str, sum: bool) -> &'static str {
     }
 }
 
-/// The rest follows `/` or `per`, or the number after it if there is one.
-pub(super) fn unit(rest: &str, after_number: bool, is_fixed: bool) -> &'static str {
+/// The rest follows `/` or `per`, or the `count` after it if there is one.
+pub(super) fn unit(rest: &str, count: Option<u64>, is_fixed: bool) -> &'static str {
     let is_month = starts_with_word(rest, "month") || starts_with_word(rest, "months");
     let is_year = starts_with_word(rest, "year") || starts_with_word(rest, "years");
     if starts_with_word(rest, "week") || starts_with_word(rest, "weeks") {
@@ -55,10 +55,14 @@ pub(super) fn unit(rest: &str, after_number: bool, is_fixed: bool) -> &'static s
         "a unit: ms, s, m, h or d; only a fixed window follows the calendar, so write 30d"
     } else if is_year {
         "a unit: ms, s, m, h or d; only a fixed window follows the calendar, so write 365d"
-    } else if !after_number {
+    } else if count.is_none() && is_fixed {
+        "a number or a unit: ms, s, m, h or d; for a calendar window write week, month or year"
+    } else if count.is_none() {
         "a number or a unit: ms, s, m, h or d"
     } else if rest.is_empty() {
         "a unit: ms, s, m, h or d; for 60 seconds write 60s"
+    } else if count == Some(1) && is_fixed {
+        "a unit: ms, s, m, h or d; for a calendar window write week, month or year"
     } else {
         "a unit: ms, s, m, h or d"
     }
