@@ -6,7 +6,18 @@ use std::ffi::OsString;
 
 /// Returns what to write instead, if clap's own message does not help or could show a password.
 pub(crate) fn hint(error: &clap::Error, arguments: &[OsString]) -> Option<String> {
-    common_mistake(error, arguments).or_else(|| misplaced_url(error, arguments))
+    unblock(error).or_else(|| common_mistake(error, arguments)).or_else(|| misplaced_url(error, arguments))
+}
+
+/// Clap goes by spelling, so it would answer these words with their opposite, `block`.
+fn unblock(error: &clap::Error) -> Option<String> {
+    let Some(ContextValue::String(unknown)) = error.get(ContextKind::InvalidSubcommand) else { return None };
+    if !["unblock", "un-block", "unlock"].contains(&unknown.to_ascii_lowercase().as_str()) {
+        return None;
+    }
+    Some(format!(
+        "unrecognized subcommand '{unknown}'; to lift a block and clear the counters, use ratelimit key reset"
+    ))
 }
 
 fn misplaced_url(error: &clap::Error, arguments: &[OsString]) -> Option<String> {

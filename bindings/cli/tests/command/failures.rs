@@ -111,6 +111,15 @@ fn some_mistakes_on_the_command_line_are_answered_with_what_to_write() {
 }
 
 #[test]
+fn a_guess_at_lifting_a_block_is_answered_with_reset() {
+    for guess in [&["key", "unblock", "ada"][..], &["key", "Unlock"], &["key", "help", "un-block"], &["unblock"]] {
+        let error = ratelimit(guess).failed(2);
+        assert!(error.ends_with("use ratelimit key reset\n"), "{error}");
+    }
+    assert!(ratelimit(&["key", "blok", "ada"]).failed(2).contains("'block'"), "a typo still gets the similar name");
+}
+
+#[test]
 fn a_file_that_cannot_be_written_is_a_failure() {
     let log = file("failures-write.log", common("a", 1));
     for option in ["--decisions", "--plot"] {
