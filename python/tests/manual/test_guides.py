@@ -1,6 +1,7 @@
 """The recipes for plans, pacing and parallel tests do what their guides say. The code is read from the pages."""
 
 import asyncio
+import random
 from collections import defaultdict
 from datetime import timedelta
 from types import SimpleNamespace
@@ -76,6 +77,29 @@ def test_the_bucket_of_a_tenant_follows_its_setting() -> None:
         assert calls("bob") == 0
         save_setting("cy", 1_000_000_000, 60 * 1_000_000)  # The page's bounds.
         assert calls("cy") == 200
+
+
+def denials_with_jitter(client_policy: str, api_policy: str) -> int:
+    """Sends for ten seconds as fast as the client's policy allows. A request takes up to 100 ms to arrive."""
+    client_clock, api_clock, network = ManualClock(0), ManualClock(0), random.Random(1)
+    client, api = Limiter(client_policy, clock=client_clock), Limiter(api_policy, clock=api_clock)
+    arrivals_ms = []
+    while client_clock.now_ms < 10_000:
+        if client.allow("api"):
+            arrivals_ms.append(client_clock.now_ms + network.randint(0, 100))
+        else:
+            client_clock.advance(1)
+    for arrival_ms in sorted(arrivals_ms):
+        api_clock.advance(arrival_ms - api_clock.now_ms)
+        api.check("client")
+    return api.stats().denied
+
+
+@pytest.mark.parametrize("api_policy", ["sliding 20/second", "fixed 20/second"])
+def test_the_advised_bucket_leaves_room_for_jitter(api_policy: str) -> None:
+    advised = manual.page("docs/guides/pacing.md").section("Pace an HTTP client").inline("bucket 2 +")
+    assert denials_with_jitter(advised, api_policy) == 0
+    assert denials_with_jitter("bucket 2 + 20/second", api_policy) > 0
 
 
 def run_adaptive_client(burst: int, rate: float, max_rate: int, jobs: int, tick_ms: int) -> tuple[float, float]:
