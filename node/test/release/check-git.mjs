@@ -28,7 +28,7 @@ const { CARGO_BUILD_RUSTFLAGS, WASM_TOOLCHAIN, ...outer } = process.env;
 const env = { ...outer, PATH: bin, CARGO_TARGET_DIR: join(target, "npm-git"), GIT_CONFIG_PARAMETERS };
 const url = `git+${pathToFileURL(root)}#${output("git", "rev-parse", "HEAD")}`;
 mkdirSync(project);
-writeFileSync(join(project, "package.json"), "{}");
+writeFileSync(join(project, "package.json"), JSON.stringify({ allowScripts: { [url]: true } }));
 execFileSync("npm", ["install", "--allow-git=root", "--no-audit", "--no-fund", url], { cwd: project, env, stdio: "inherit" });
 assert.equal(readFileSync(cargoLog, "utf8").match(/--package ratelimit-node/g).length, 1, "only the first run of prepare builds");
 
