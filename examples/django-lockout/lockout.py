@@ -10,8 +10,7 @@ The middleware sees only a view's denial. A middleware that calls `authenticate`
 
 One account at one address gets one password check at a time, so give busy API clients tokens, not Basic authentication.
 
-With two backends, `login` after a sign-up needs `backend="django.contrib.auth.backends.ModelBackend"`. In tests, use
-`client.force_login`, because `client.login` passes no request.
+Your own calls of `authenticate` and `login`, and your tests, may need a change: see "Django" in docs/guides/login.md.
 """
 
 import os

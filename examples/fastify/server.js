@@ -17,7 +17,7 @@ const app = Fastify();
 // Each client may send 100 requests a minute. Register the plugin before the routes.
 await app.register(rateLimit, { ...common, limit: "100/minute", name: "site" });
 
-// In 10 minutes, each client may fail to log in 20 times, and 5 times for any one account.
+// In 10 minutes, each client may fail to log in 20 times, at most 5 of them for the same account.
 const perAddress = shared("sliding 20/10m", { ...storage, name: "login-address" });
 const perAccount = shared("sliding 5/10m", { ...storage, name: "login-account" });
 

@@ -22,7 +22,7 @@ app.use(cors());
 // Each client may send 100 requests a minute.
 app.use(rateLimit("100/minute", { ...common, name: "site" }));
 
-// In 10 minutes, each client may fail to log in 20 times, and 5 times for any one account.
+// In 10 minutes, each client may fail to log in 20 times, at most 5 of them for the same account.
 const perAddress = shared("sliding 20/10m", { ...storage, name: "login-address" });
 const perAccount = shared("sliding 5/10m", { ...storage, name: "login-account" });
 

@@ -77,8 +77,10 @@ TWO_CALLS = {
     "fastapi-async": Hook(programs.asgi, "/in_async_route/login"),
     "fastapi-lockout": Hook(programs.asgi, "/lockout/login"),
     "fastapi-queue": Hook(programs.asgi, "/lockout/queued", has_queue=True),
+    "fastapi-async-queue": Hook(programs.asgi, "/in_async_route/queued", has_queue=True),
     "fastapi-escalation": Hook(programs.asgi, "/plain/escalating"),
     "flask": Hook(programs.wsgi, "/guide/session", as_form),
+    "flask-httpauth": Hook(programs.wsgi, "/httpauth/login", as_basic),
     "flask-example": Hook(programs.wsgi, "/example/login", as_form),
     "no-framework": Hook(programs.wsgi, "/no-framework/login", denial="try again in"),
     "django-admin": Hook(programs.wsgi, "/admin/login/", as_form, has_queue=True),
@@ -91,6 +93,7 @@ TWO_CALLS = {
     "express-lockout": Hook(programs.express, "/lockout/login"),
     "express-queue": Hook(programs.express, "/queued", has_queue=True),
     "passport": Hook(programs.express, "/passport"),
+    "nest": Hook(programs.express, "/nest/login", denial='"statusCode":429'),
     "authjs": Hook(
         programs.express,
         "/auth/callback/credentials?callbackUrl=/welcome",
@@ -105,6 +108,11 @@ TWO_CALLS = {
     "go": Hook(programs.go, "/login", as_form),
     "java": Hook(programs.java, "/servlet", as_form),
     "axum": Hook(programs.axum, "/login", as_lines),
+}
+
+ACCOUNT_WIDE = {
+    "fastapi": Hook(programs.asgi, "/account_wide/user", is_behind_proxy=True),
+    "express": Hook(programs.express, "/user", is_behind_proxy=True),
 }
 
 EVERY_ATTEMPT = {

@@ -4,6 +4,7 @@ The code gets the test's Redis, a long deadline and the test's password check. E
 tells the reader to make. The files in servers/ only mount it.
 """
 
+import json
 import os
 import shlex
 import shutil
@@ -20,6 +21,8 @@ HERE = Path(__file__).parent
 LIBRARY = TARGET / "prefix/lib"
 GUIDE, GO, JAVA = "login.md", "../languages/go.md", "../languages/java.md"
 Command = list[str | Path]
+USER_IDS = {f"user{number}{domain}": number for number in range(40) for domain in ("", "@example.com")}
+"""The accounts under the limit across addresses, with two names each."""
 
 
 def inline(title: str, start: str) -> list[str]:
@@ -57,13 +60,22 @@ def asgi(directory: Path) -> Command:
         "RateLimited, check_all": "RateLimited, acheck_all",
         "= check_all": "= await acheck_all",
         "def log_in": "async def log_in",
+    }
+    awaited = {
         "= begin_login": "= await begin_login",
         "not is_valid(": "not await asyncio.to_thread(is_valid, ",
         "attempt.cancel": "await attempt.acancel",
     }
+    [async_hold] = inline("Queue parallel logins", "async with")
+    in_async_queue = {"def is_valid_in_turn": "async def is_valid_in_turn", "with queue.hold": async_hold}
+    async_route = changed(python_guide(), in_async_route | awaited)
+    async_queue = changed(block(GUIDE, "Queue parallel logins", "python"), in_async_queue | awaited)
+    with_users = {"by_ip()": "by_ip(trusted_proxies=1)", '{"ada": 42}': repr(USER_IDS)}
     modules = {
-        "plain": python_guide("Escalating lockouts"),
-        "in_async_route": "import asyncio\n" + changed(python_guide(), in_async_route),
+        "plain": python_guide(),
+        "escalation": python_comparing(example("escalating-lockout/escalation.py")),
+        "account_wide": changed(python_guide("Limit an account across addresses"), with_users),
+        "in_async_route": "import asyncio\n" + async_route + async_queue,
         "lockout": changed(python_guide("Queue parallel logins"), with_lockout),
     }
     middleware = python_guide("Limit a login that you cannot edit")
@@ -78,7 +90,10 @@ def wsgi(directory: Path) -> Command:
     [old], [new] = inline("Flask", "raise "), inline("Flask", "flask.abort")
     [pattern] = inline("Limit a login that you cannot edit", "path(")
     imports = "from django.contrib.auth.views import LoginView\nfrom django.urls import path\n"
+    [first_line] = inline("Flask", "if not name")
+    basic = (HERE / "servers/httpauth_template.py").read_text("utf-8")
     modules = {
+        "flask_basic": changed(basic, {"# The page's first line.": first_line}),
         "flask_guide": changed(python_guide("Flask"), {old: new}),
         "flask_example": python_comparing(example("flask/app.py")),
         "no_framework": python_comparing(example("python-login/login.py")),
@@ -118,7 +133,14 @@ def express(directory: Path) -> Command:
     to_trpc = 'import { TRPCError } from "@trpc/server";\n'
     to_trpc += f"export const trpcDenial = () => {denial}, trpcInvalid = () => {invalid};"
     with_queue = js_guide("Queue parallel logins", exports="app, isValidInTurn")
+    [call_in_nest] = inline("Nest", "beginLogin(")
+    account_wide = js_guide(
+        "Limit an account across addresses", exports="clientIp, isValidForUser, lastAddresses, userIds"
+    )
+    with_users = {"byIp()": "byIp({ trustedProxies: 1 })", '[["ada", 42]]': json.dumps(list(USER_IDS.items()))}
     modules = {
+        "account-wide": changed(account_wide, with_users),
+        "for-nest": js_guide("Nest") + f"export const beginInNest = (request, username) => {call_in_nest};",
         "plain": js_guide("Passport", "GraphQL and tRPC", exports="app, login, sendDenial") + to_trpc,
         "express4": changed(js_guide(), {'from "express"': 'from "express4"'}),
         "lockout": changed(with_queue, {'name: "login-account"': f'name: "login-account", {lockout}'}),

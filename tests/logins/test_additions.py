@@ -33,9 +33,15 @@ def test_without_a_queue_ten_right_passwords_at_once_start_a_lockout(user):
     assert user.retry_after_s > WINDOW_S
 
 
-@two_calls("fastapi-queue", "express-queue", "drf-basic")
+@two_calls("fastapi-queue", "fastapi-async-queue", "express-queue", "drf-basic")
 def test_with_a_queue_all_ten_pass(user):
     assert user.at_once(10, RIGHT) == [WELCOME] * 10
+
+
+@two_calls("flask-httpauth")
+def test_a_challenge_is_no_failure(hook, user):
+    assert [user.send(hook.path, ({}, "")) for _ in range(25)] == [REJECTED] * 25
+    assert user.log_in(RIGHT) == WELCOME
 
 
 @each_of(EVERY_ATTEMPT)

@@ -1,9 +1,11 @@
-"""Django's backend raises a configuration error wherever it could not limit a login."""
+"""Django's backend raises a configuration error wherever it could not limit a login. The guide's calls avoid it."""
 
 import os
 import subprocess
 import sys
 
+from guides import changed
+from programs import inline
 from tools import ROOT
 
 PROGRAM = """
@@ -30,7 +32,53 @@ with pytest.raises(ImproperlyConfigured, match="needs a user name"):
     authenticate(HttpRequest(), email="ada@example.com", password="guess")
 """
 
+SIGN_UP = """
+import django, pytest
+from django.conf import settings
+from django.core.management import call_command
+
+settings.configure(
+    AUTHENTICATION_BACKENDS=["lockout.LockoutBackend", "django.contrib.auth.backends.ModelBackend"],
+    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}},
+    INSTALLED_APPS=["django.contrib.auth", "django.contrib.contenttypes", "django.contrib.sessions"],
+    PASSWORD_HASHERS=["django.contrib.auth.hashers.MD5PasswordHasher"],
+    SECRET_KEY="test",
+)
+django.setup()
+call_command("migrate", verbosity=0)
+
+from django.contrib.auth import authenticate, get_user, login
+from django.contrib.auth.models import User
+from django.test import Client, RequestFactory
+
+name, password = "ada", "correct horse"
+user = User.objects.create_user(name, password=password)
+request = RequestFactory().post("/")
+request.session = Client().session
+with pytest.raises(ValueError, match="backend"):
+    login(request, user)
+CALL_LOGIN
+assert get_user(request) == user
+assert CALL_AUTHENTICATE == user
+
+client = Client()
+CALL_FORCE_LOGIN
+request.session = client.session
+assert get_user(request) == user
+"""
+
+
+def run(program, directory):
+    environment = os.environ | {"REDIS_URL": "memory://", "PYTHONPATH": str(ROOT / "examples/django-lockout")}
+    subprocess.run([sys.executable, "-c", program], cwd=directory, env=environment, check=True)
+
 
 def test_other_backends_and_a_missing_request_or_name_are_errors(tmp_path):
-    environment = os.environ | {"REDIS_URL": "memory://", "PYTHONPATH": str(ROOT / "examples/django-lockout")}
-    subprocess.run([sys.executable, "-c", PROGRAM], cwd=tmp_path, env=environment, check=True)
+    run(PROGRAM, tmp_path)
+
+
+def test_the_calls_of_the_guide_work_with_the_backend(tmp_path):
+    [login], [authenticate] = inline("Django", "login("), inline("Django", "authenticate(")
+    [force_login] = inline("Django", "client.force_login(")
+    calls = {"CALL_LOGIN": login, "CALL_AUTHENTICATE": authenticate, "CALL_FORCE_LOGIN": force_login}
+    run(changed(SIGN_UP, calls), tmp_path)

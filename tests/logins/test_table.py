@@ -11,7 +11,7 @@ from users import DENIED, REJECTED, WELCOME, each_of
 
 every_hook = each_of(TWO_CALLS)
 # The other hooks get their limiters and keys from one of these.
-COPIES = "fastapi flask-example no-framework django-admin express fastify hono go java axum"
+COPIES = "fastapi fastapi-escalation flask-example no-framework django-admin express fastify hono go java axum"
 every_copy = each_of({name: TWO_CALLS[name] for name in COPIES.split()})
 WITHOUT_NFKC = ("go", "axum")
 # NFKC sorts such marks in quadratic time.
@@ -66,9 +66,9 @@ def test_a_name_in_full_width_letters_has_no_guesses_of_its_own(user):
         block("login.md", "Limit failed logins", "js"),
         block(JAVA, "Protect a login", "java"),
         *map(example, ["django-lockout/lockout.py", "flask/app.py", "python-login/login.py"]),
-        *map(example, ["fastify/server.js", "hono/server.js"]),
+        *map(example, ["fastify/server.js", "hono/server.js", "escalating-lockout/escalation.py"]),
     ],
-    ids=["python", "js", "java", "django", "flask", "no-framework", "fastify", "hono"],
+    ids=["python", "js", "java", "django", "flask", "no-framework", "fastify", "hono", "escalation"],
 )
 def test_a_name_is_bounded_before_it_is_normalized(source):
     """Only the time would show it in a response."""

@@ -1,4 +1,4 @@
-// A Next application with a limit for all requests and one for a route, deployed as standalone output.
+// A Next application with a limit for all requests, one for a route and a login form, deployed as standalone output.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -13,6 +13,7 @@ import { startServer, until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { ask } from "../support/servers.mjs";
 import { deadlineMs } from "../support/time.mjs";
+import { checkLoginForm, loginFiles } from "./next-login.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 // Beside the installed packages, as in a workspace. Next would copy a link to them as a link.
@@ -30,6 +31,7 @@ const IMAGES = Array.from({ length: 10 }, (_, index) => `images/${index}.gif`);
 
 const FILES = {
   ...Object.fromEntries(IMAGES.map((image) => [`public/${image}`, PIXEL])),
+  ...loginFiles(redis.url),
   "package.json": '{ "private": true }',
   "next.config.js": `module.exports = {
     output: "standalone", outputFileTracingRoot: require("node:path").join(__dirname, "../.."), serverExternalPackages: ["ratelimit-rs"],
@@ -40,7 +42,7 @@ const FILES = {
   };`,
   "middleware.js": `
     import { byIp, rateLimit } from "ratelimit-rs/next";
-    const skip = (request) => request.headers.has("next-router-prefetch") || request.nextUrl.pathname === "/chat";
+    const skip = (request) => request.headers.has("next-router-prefetch") || ["/chat", "/form"].includes(request.nextUrl.pathname);
     export const middleware = rateLimit("sliding 9/day", { name: "site", key: byIp({ trustedProxies: 1 }), skip })();
     ${/^export const config = .*/m.exec(example)[0]}
   `,
@@ -101,6 +103,8 @@ test("Next limits all requests by a middleware, and a route in Redis", async (co
   assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: cors })).status, 204, "a preflight is free");
   assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: [...cors, ["cookie", "a=1"]] })).status, 429);
   assert.equal(await shared("sliding 2/day", { name: "login", store: redis.url, deadlineMs }).remaining("203.0.113.8"), 1);
+
+  await context.test("the login guide's server action returns a denial as its message", () => checkLoginForm(port));
 
   await context.test("a concurrency limit cancels a stream whose client has left before the first byte", async () => {
     const reaches = (state) => until(() => ask(port, "/chat"), ({ body }) => body === state);

@@ -8,9 +8,11 @@ import express from "express";
 import { buildSchema, graphql } from "graphql";
 import passport from "passport";
 import { RateLimited } from "ratelimit-rs";
+import { clientIp, isValidForUser, lastAddresses, userIds } from "./account-wide.mjs";
 import { authorize } from "./authjs.mjs";
 import { compare } from "./compare.mjs";
 import { isValidInTurn } from "./lockout.mjs";
+import { nest } from "./nest.mjs";
 import { login, sendDenial, trpcDenial, trpcInvalid } from "./plain.mjs";
 
 const app = express();
@@ -38,6 +40,15 @@ app.post("/queued", express.json(), async ({ ip, body }, response) => {
   if (await isValidInTurn(ip, body.username, body.password)) response.json("welcome");
   else response.sendStatus(401);
 });
+
+app.post("/user", express.json(), async (request, response) => {
+  const { username, password } = request.body;
+  if (!(await isValidForUser(clientIp(request), username, password))) return response.sendStatus(401);
+  if (userIds.has(username)) lastAddresses.set(userIds.get(username), clientIp(request));
+  response.json("welcome");
+});
+
+app.use("/nest", (request, response) => nest(request, response));
 
 const redirects = { session: false, successRedirect: "/welcome", failureRedirect: "/form" };
 app.post("/passport", express.json(), passport.authenticate("local", redirects));

@@ -5,6 +5,7 @@ import os
 
 import django_project
 import flask
+import flask_basic
 import flask_example
 import flask_guide
 import no_framework
@@ -21,7 +22,12 @@ def log_in():
 
 
 logging.getLogger("werkzeug").setLevel(logging.WARNING)
-mounts = {"/guide": flask_guide.site, "/example": flask_example.app, "/no-framework": wrapper}
+mounts = {
+    "/guide": flask_guide.site,
+    "/example": flask_example.app,
+    "/httpauth": flask_basic.app,
+    "/no-framework": wrapper,
+}
 app = DispatcherMiddleware(django_project.app, mounts)
 server = make_server("127.0.0.1", int(os.environ["PORT"]), app, threaded=True)
 print("listening on", server.port, flush=True)

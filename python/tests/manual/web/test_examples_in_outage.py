@@ -17,7 +17,7 @@ from fastapi import HTTPException
 from interfaces import call, passed
 from pasted_recipes import Change, Recipe, paste
 from pasted_recipes import recipe as recipe
-from test_recipes import LOGIN, MIGRATING, PLANS, WEB, Page
+from test_recipes import MIGRATING, PLANS, WEB
 
 import ratelimit
 from ratelimit.web import Limits, RateLimit
@@ -57,11 +57,13 @@ def run(page: str, marker: str, **names: Any) -> dict[str, Any]:
     return names
 
 
-def test_a_typo_starts_no_escalating_lockout(down: Outage) -> None:
-    page = Page(LOGIN, down.url)
+def test_a_typo_starts_no_escalating_lockout(down: Outage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("REDIS_URL", down.url)
+    example: dict[str, Any] = {}
+    exec((manual.ROOT / "examples/escalating-lockout/escalation.py").read_text("utf-8"), example)
     failures = mock.Mock(wraps=down.limiter("sliding 10/day"))
-    page |= {"begin_login": mock.Mock(), "limits": mock.Mock(**{"shared.return_value": failures})}
-    attempt = functools.partial(page["is_valid_with_penalty"], "192.0.2.1", "ada")
+    example |= {"begin_login": mock.Mock(), "limits": mock.Mock(**{"shared.return_value": failures})}
+    attempt = functools.partial(example["is_valid_with_penalty"], "192.0.2.1", "ada")
     if down.mode == "deny":
         with pytest.raises(ratelimit.RateLimited, match="in 1 s"):
             attempt("typo")
