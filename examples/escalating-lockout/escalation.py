@@ -33,7 +33,7 @@ def is_valid_with_penalty(address: str, name: object, password: str) -> bool:
     attempt = begin_login(address, name)
     failures = limits.shared("sliding 10/day", name="login-failures")
     # A login resets this key, so it must identify exactly one account. A normalized name may not.
-    key = (address, USER_IDS.get(name, name))
+    key = (address, USER_IDS.get(name, f"unknown:{name}"))
     decision = failures.check(key)
     if not decision.allowed:
         attempt.cancel()  # No password is checked.

@@ -71,3 +71,8 @@ def test_a_login_erases_no_guess_against_another_account(program, clock, own, ta
 def test_the_names_of_one_account_share_the_penalty(program, clock):
     fail_four_times(program, clock)
     assert [wait_ms(program, WRONG, "Ada"), wait_ms(program, WRONG)] == [0, 15 * MINUTE_MS]
+
+
+def test_a_name_that_equals_an_id_does_not_block_that_account(program):
+    assert [wait_ms(program, WRONG, "42") for _ in range(5)] == [0] * 5
+    assert wait_ms(program, RIGHT) == 0
