@@ -135,7 +135,7 @@ def express(directory: Path) -> Command:
     with_queue = js_guide("Queue parallel logins", exports="app, isValidInTurn")
     [call_in_nest] = inline("Nest", "beginLogin(")
     account_wide = js_guide(
-        "Limit an account across addresses", exports="clientIp, isValidForUser, lastAddresses, userIds"
+        "Limit an account across addresses", exports="clientIp, findUserId, isValidForUser, lastAddresses"
     )
     with_users = {"byIp()": "byIp({ trustedProxies: 1 })", '[["ada", 42]]': json.dumps(list(USER_IDS.items()))}
     modules = {

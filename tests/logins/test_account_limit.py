@@ -1,22 +1,22 @@
 """The guide's limit on one account holds against many addresses, and lets the owner in."""
 
-import itertools
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from hooks import ACCOUNT_WIDE
 from passwords import RIGHT, WRONG
+from programs import USER_IDS
 from users import DENIED, REJECTED, WELCOME, each_of
 
 pytestmark = each_of(ACCOUNT_WIDE)
-_accounts = itertools.count()
+_accounts = (name for name in USER_IDS if "@" not in name)
 
 
 @pytest.fixture
 def name():
-    """An account that no other test has used. The servers know those of programs.USER_IDS."""
-    return f"user{next(_accounts)}"
+    """An account that no other test has used."""
+    return next(_accounts)
 
 
 @pytest.fixture

@@ -13,6 +13,7 @@ export function loginFiles(redisUrl) {
   const functions = withoutExpress
     .replace("byIp()", "byIp({ trustedProxies: 1 })")
     .replace('"redis://127.0.0.1:6379"', `"${redisUrl}", deadlineMs: ${deadlineMs}`);
+  assert.ok(functions.includes(redisUrl), "the page has another URL");
   return {
     "app/form/actions.js": readManual(GUIDE, "Next").block("use server") + functions,
     "app/layout.js": "export default ({ children }) => <html><body>{children}</body></html>;",

@@ -20,25 +20,26 @@ def add_route(page, path, is_valid):
         return "welcome"
 
 
+def add_async_route(page, path, is_valid):
+    @page.app.post(path)
+    async def log_in(request: Request, credentials: page.Credentials) -> str:
+        if not await is_valid(page.client_ip(request), credentials.username, credentials.password):
+            raise HTTPException(401)
+        return "welcome"
+
+
 def check_and_save_address(address, name, password):
     page = pages["account_wide"]
     is_valid = page.is_valid_for_user(address, name, password)
-    if is_valid and name in page.USER_IDS:
-        page.LAST_ADDRESSES[page.USER_IDS[name]] = address
+    if is_valid:
+        page.LAST_ADDRESSES[page.find_user_id(name)] = address
     return is_valid
-
-
-@pages["in_async_route"].app.post("/queued")
-async def log_in_in_turn(request: Request, credentials: pages["in_async_route"].Credentials) -> str:
-    page = pages["in_async_route"]
-    if not await page.is_valid_in_turn(page.client_ip(request), credentials.username, credentials.password):
-        raise HTTPException(401)
-    return "welcome"
 
 
 add_route(pages["plain"], "/escalating", escalation.is_valid_with_penalty)
 add_route(pages["account_wide"], "/user", check_and_save_address)
 add_route(pages["lockout"], "/queued", pages["lockout"].is_valid_in_turn)
+add_async_route(pages["in_async_route"], "/queued", pages["in_async_route"].is_valid_in_turn)
 pages["middleware"].app.state.on_success = pages["middleware"].attempts.refund
 
 app = FastAPI()

@@ -8,7 +8,7 @@ import express from "express";
 import { buildSchema, graphql } from "graphql";
 import passport from "passport";
 import { RateLimited } from "ratelimit-rs";
-import { clientIp, isValidForUser, lastAddresses, userIds } from "./account-wide.mjs";
+import { clientIp, findUserId, isValidForUser, lastAddresses } from "./account-wide.mjs";
 import { authorize } from "./authjs.mjs";
 import { compare } from "./compare.mjs";
 import { isValidInTurn } from "./lockout.mjs";
@@ -44,7 +44,7 @@ app.post("/queued", express.json(), async ({ ip, body }, response) => {
 app.post("/user", express.json(), async (request, response) => {
   const { username, password } = request.body;
   if (!(await isValidForUser(clientIp(request), username, password))) return response.sendStatus(401);
-  if (userIds.has(username)) lastAddresses.set(userIds.get(username), clientIp(request));
+  lastAddresses.set(await findUserId(username), clientIp(request));
   response.json("welcome");
 });
 
