@@ -1,6 +1,6 @@
 // The login guide's server action in a form. It joins the application of web-next.test.mjs, because a build is slow.
 import assert from "node:assert/strict";
-import { readManual } from "../support/manual.mjs";
+import { changed, readManual } from "../support/manual.mjs";
 import { deadlineMs } from "../support/time.mjs";
 
 const GUIDE = "docs/guides/login.md";
@@ -10,10 +10,8 @@ const [RIGHT, WRONG] = ["correct horse", "guess"];
 export function loginFiles(redisUrl) {
   const first = readManual(GUIDE, "Limit failed logins").block("function beginLogin");
   const withoutExpress = first.slice(first.indexOf("import { RateLimited"), first.indexOf("const app ="));
-  const functions = withoutExpress
-    .replace("byIp()", "byIp({ trustedProxies: 1 })")
-    .replace('"redis://127.0.0.1:6379"', `"${redisUrl}", deadlineMs: ${deadlineMs}`);
-  assert.ok(functions.includes(redisUrl), "the page has another URL");
+  const behindProxy = changed(withoutExpress, "byIp()", "byIp({ trustedProxies: 1 })");
+  const functions = changed(behindProxy, '"redis://127.0.0.1:6379"', `"${redisUrl}", deadlineMs: ${deadlineMs}`);
   return {
     "app/form/actions.js": readManual(GUIDE, "Next").block("use server") + functions,
     "app/layout.js": "export default ({ children }) => <html><body>{children}</body></html>;",

@@ -1,4 +1,5 @@
 // Reads the manual for all JavaScript tests. Every error names the page and the heading.
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -123,4 +124,11 @@ export class Section {
     if (found.length !== 1) throw new Error(`${this.name}: expected one ${what}, found ${found.length}`);
     return found[0];
   }
+}
+
+/** Returns the code with a part replaced, which must be there. */
+export function changed(code, part, replacement) {
+  const result = code.replace(part, () => replacement);
+  assert.notEqual(result, code, String(part));
+  return result;
 }

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { readManual } from "../../support/manual.mjs";
+import { changed, readManual } from "../../support/manual.mjs";
 import { served } from "../../support/servers.mjs";
 import { addLongDeadlines } from "../../support/time.mjs";
 import { behindProxy, folder } from "./recipes.mjs";
@@ -28,13 +28,6 @@ export const recipeOf = (title) => sectionOf(title).block();
 
 /** Returns the code in a section's sentences or tables that begins so. */
 export const inline = (title, start) => sectionOf(title).inline(start);
-
-/** Returns the code with a part replaced, which must be there. */
-export function changed(code, part, replacement) {
-  const result = code.replace(part, () => replacement);
-  assert.notEqual(result, code, String(part));
-  return result;
-}
 
 const quickStart = readManual("docs/quickstart/javascript.md");
 const APPLICATION = quickStart.section("Add a limit").block();

@@ -9,10 +9,11 @@ import { ManualClock, shared } from "ratelimit-rs";
 import * as fastify from "ratelimit-rs/fastify";
 import * as nest from "ratelimit-rs/nest";
 import { setClock } from "ratelimit-rs/testing";
+import { changed } from "../../support/manual.mjs";
 import { seen, served } from "../../support/servers.mjs";
 import { addLongDeadlines } from "../../support/time.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
-import { changed, configured, inline, paste, recipeOf, SITE_LIMIT, sectionOf } from "./pasted-recipes.mjs";
+import { configured, inline, paste, recipeOf, SITE_LIMIT, sectionOf } from "./pasted-recipes.mjs";
 import { from, header, limits, next, passes, redis } from "./recipes.mjs";
 
 const TITLE = "Ban a client";

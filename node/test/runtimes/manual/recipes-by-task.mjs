@@ -4,11 +4,11 @@ import { execFileSync } from "node:child_process";
 import { createHmac } from "node:crypto";
 import { get } from "node:http";
 import { HttpException } from "@nestjs/common";
-import { readManual } from "../../support/manual.mjs";
+import { changed, readManual } from "../../support/manual.mjs";
 import { until } from "../../support/programs.mjs";
 import { seen, start, statuses } from "../../support/servers.mjs";
 import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
-import { changed, configured, inline, paste, SITE_LIMIT, sectionOf } from "./pasted-recipes.mjs";
+import { configured, inline, paste, SITE_LIMIT, sectionOf } from "./pasted-recipes.mjs";
 import {
   adapted,
   from,

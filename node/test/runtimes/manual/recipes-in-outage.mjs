@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { transformSync } from "esbuild";
-import { readManual } from "../../support/manual.mjs";
+import { changed, readManual } from "../../support/manual.mjs";
 import { until } from "../../support/programs.mjs";
-import { changed, configured, paste, recipeOf } from "./pasted-recipes.mjs";
+import { configured, paste, recipeOf } from "./pasted-recipes.mjs";
 import { limits, load, serve } from "./recipes.mjs";
 
 /** Returns the source of the options for a Redis whose commands all fail. */
