@@ -1,7 +1,7 @@
 """A password check whose lockout doubles: the fifth failure since the last login costs 15 minutes, the sixth 30.
 
 Set REDIS_URL, and call `is_valid_with_penalty` from your login's route, with `client_ip(request)` as the address. It
-raises `RateLimited`, which docs/guides/login.md turns into a 429.
+raises `RateLimited` for a denial. docs/guides/login.md shows how to turn that into a 429.
 
 The penalty applies to one account at one address. Up to 5 simultaneous guesses can pass before the first has set the
 block, and never more than 10 a day. While Redis is down, each process counts from zero. To end a block early, reset
