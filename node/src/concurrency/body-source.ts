@@ -1,5 +1,6 @@
 // Reads a response's body, and stops its source if no client will receive it.
-// That cannot be left to the server: Next drops the body uncancelled after an early disconnect, and Hono after HEAD.
+// That cannot be left to the server: Next drops the body uncancelled after an early disconnect, and older versions of
+// Hono do so after HEAD.
 import { platform } from "../internal.js";
 import { runtime } from "../web/base/runtime.js";
 import { backgroundTimer, ignore, real } from "./lease.js";

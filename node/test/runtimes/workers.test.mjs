@@ -14,14 +14,15 @@ import { deadlineMs } from "../support/time.mjs";
 const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fetch";
   export default { fetch: rateLimit("sliding 5/minute", ${options})(() => new Response()) };`;
 
-// The bounds are just above the sizes from rustup's compiler. Debian's makes each worker 4 % smaller.
+// The bounds are for rustup's compiler, with 1 % of room for other versions of binaryen and zlib. Debian's compiler makes
+// each worker 4 % smaller.
 for (const [name, mostBytes, program, conditions] of [
-  ["one limit", 81_300, `import { Limiter } from "ratelimit-rs";
+  ["one limit", 82_100, `import { Limiter } from "ratelimit-rs";
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
-  ["a middleware and no stores", 111_900, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware", 168_400, withMiddleware("{}")],
-  ["a middleware in Durable Objects", 172_900, `import { env } from "cloudflare:workers";
+  ["a middleware and no stores", 113_000, withMiddleware("{}"), ["ratelimit-memory"]],
+  ["a middleware", 170_100, withMiddleware("{}")],
+  ["a middleware in Durable Objects", 174_600, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {

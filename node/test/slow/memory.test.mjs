@@ -11,6 +11,18 @@ const GROWTH = 8 << 20;
 
 const run = promisify(execFile);
 
+/** Defines `wasmBytes`, before the package is loaded. In Node.js 26, `external` does not include that memory. */
+const WATCH_WASM = `
+  let memory;
+  WebAssembly.Instance = class extends WebAssembly.Instance {
+    constructor(module, imports) {
+      super(module, imports);
+      memory ??= this.exports.memory;
+    }
+  };
+  const wasmBytes = () => memory.buffer.byteLength;
+`;
+
 /** Makes limiters without keeping them, and prints the memory of the process after each round. */
 const program = (build) => `
   import { Limiter } from ${JSON.stringify(build)};
@@ -160,15 +172,14 @@ test("the cache of views does not keep a long policy string", async () => {
 for (const [policies, mostBytes] of [["100/hour", 16e6], ["5/second; 1000/day", 28e6]]) {
   test(`WebAssembly holds 100,000 keys of "${policies}" in ${mostBytes} bytes`, async () => {
     const program = `
+      ${WATCH_WASM}
       const { Limiter } = require("ratelimit-rs/wasm");
       const limiter = new Limiter("${policies}");
-      gc();
-      const before = process.memoryUsage().external;
+      const before = wasmBytes();
       for (let key = 0; key < 100_000; key++) limiter.checkAt("client-" + key, 0);
-      gc(), gc();
-      console.log(JSON.stringify([limiter.size, process.memoryUsage().external - before]));
+      console.log(JSON.stringify([limiter.size, wasmBytes() - before]));
     `;
-    const { stdout } = await run(process.execPath, ["--expose-gc", "--eval", program], { cwd: import.meta.dirname });
+    const { stdout } = await run(process.execPath, ["--eval", program], { cwd: import.meta.dirname });
     const [size, bytes] = JSON.parse(stdout);
     assert.equal(size, 100_000);
     assert.ok(bytes > mostBytes / 4 && bytes <= mostBytes, `${bytes} bytes`);
@@ -214,13 +225,14 @@ test("100,000 aborted waiters free their memory", async () => {
 test("a promise of a store function that never settles does not make later checks keep memory", async () => {
   // WebAssembly shows the memory of the Rust code exactly. The first check is still waiting at the end.
   const program = `
-    import { shared } from "ratelimit-rs/wasm";
+    ${WATCH_WASM}
+    const { shared } = await import("ratelimit-rs/wasm");
     const store = (key) => (key.endsWith("lost") ? new Promise(() => {}) : Promise.resolve(1));
     const limiter = shared("100/day", { name: "api", store, deadlineMs: 3_600_000 });
     async function bytesAfter(checks) {
       for (let check = 0; check < checks; check++) await limiter.check("ada");
       gc();
-      return process.memoryUsage().external;
+      return wasmBytes();
     }
     void limiter.check("lost");
     const before = await bytesAfter(100);

@@ -22,17 +22,21 @@ function likeRecentBlob() {
   return new ReadableStream({ pull }, { highWaterMark: 0 });
 }
 
-/** Each returns the response as outer middleware gets it. */
+/** Each returns the clone of the response that outer middleware takes. */
 const STYLES = {
-  fetch: (jobs, handler, request) => onFetch(jobs, { key })(handler)(request),
+  async fetch(jobs, handler, request) {
+    const response = await onFetch(jobs, { key })(handler)(request);
+    return response.clone();
+  },
   async Hono(jobs, handler, request) {
-    let response;
+    let clone;
     const outer = async (context, next) => {
       await next();
-      response = context.res;
+      // After HEAD, Hono cancels the body once its middleware has returned. Only older versions drop it uncancelled.
+      clone = context.res.clone();
     };
     await new Hono().use(outer, onHono(jobs, { key })).get("/", handler).fetch(request);
-    return response;
+    return clone;
   },
 };
 
@@ -41,12 +45,12 @@ async function respond(style, event, body) {
   const method = event === "HEAD" ? "HEAD" : "GET";
   const request = new Request("http://localhost/", { method, signal: client.signal });
   if (event === "an early disconnect") client.abort();
-  const response = await STYLES[style](jobs, () => new Response(body), request);
-  const read = response.clone().text();
+  const clone = await STYLES[style](jobs, () => new Response(body), request);
+  const read = clone.text();
   if (event === "a late disconnect") client.abort();
   const text = await read.catch((error) => error);
   // The request's signal follows the client's only while the request is alive.
-  return { request, text, inFlight: await jobs.inFlight("ada") };
+  return { request, jobs, text, inFlight: await jobs.inFlight("ada") };
 }
 
 for (const style of Object.keys(STYLES)) {
@@ -87,9 +91,11 @@ for (const style of Object.keys(STYLES)) {
       async function* rows() {
         for (; ; computed++) yield bytes("row");
       }
-      const { inFlight } = await respond(style, event, rows());
+      const { jobs } = await respond(style, event, rows());
+      // In Node.js 26, a cancelled generator stops only after the read has failed.
+      await nextTurn();
       assert.ok(computed <= 20, `${computed} rows were computed`);
-      assert.equal(inFlight, 0);
+      assert.equal(await jobs.inFlight("ada"), 0);
     });
   }
 }
