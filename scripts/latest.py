@@ -3,7 +3,6 @@
 Node.js finds packages by a test's path, so only a copy leaves the pinned ones and their lock files as they are.
 """
 
-import datetime
 import json
 import os
 import re
@@ -11,7 +10,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from tools import CONDA_CREATE, ROOT, TARGET
+from tools import CONDA_CREATE, NODE_LTS, ROOT, TARGET
 
 COPY = TARGET / "latest"
 RUNTIMES = COPY / "target/runtimes"
@@ -24,12 +23,6 @@ UNUSED = {"bun", "deno", "edge-runtime", "miniflare", "playwright-core"}
 
 def run(*command: str | Path, cwd: Path = COPY) -> None:
     subprocess.run(command, cwd=cwd, env={**os.environ, "PATH": f"{RUNTIMES}/bin:{os.environ['PATH']}"}, check=True)
-
-
-def newest_node_lts(today: datetime.date) -> int:
-    """From Node.js 26 on, a major version has the number of its year, and becomes LTS in that October."""
-    year = today.year if today.month > 10 else today.year - 1
-    return year - 2000
 
 
 def copy_checkout() -> None:
@@ -56,20 +49,20 @@ def unpinned(version: str) -> str:
     # An alias, such as express4, stands for its major version.
     if version.startswith("npm:"):
         return version.partition(".")[0]
-    # Any version satisfies the tag "latest", so a peer dependency could select one that is older than the pin.
-    return f">={version}"
+    return "latest"
 
 
 def install_npm_packages(project: Path) -> None:
     manifest = json.loads((project / "package.json").read_text())
-    for kind in ("dependencies", "devDependencies"):
-        pins = manifest.get(kind, {})
-        manifest[kind] = {name: unpinned(version) for name, version in pins.items() if name not in UNUSED}
+    pins = manifest.pop("dependencies", {}) | manifest.pop("devDependencies", {})
     (project / "package.json").write_text(json.dumps(manifest, indent=2))
     (project / "package-lock.json").unlink()
-    # A plugin that does not list a framework's new version as its peer must not stop the run.
-    run("npm", "install", "--include=dev", "--force", cwd=project)
-    for name in sorted(manifest["dependencies"] | manifest["devDependencies"]):
+    names = sorted(pins.keys() - UNUSED)
+    # npm resolves a tag in its arguments first. In package.json, a plugin's peer range would hold a framework back.
+    newest = [f"{name}@{unpinned(pins[name])}" for name in names]
+    # Such a plugin must not stop the run either.
+    run("npm", "install", "--force", *newest, cwd=project)
+    for name in names:
         installed = json.loads((project / "node_modules" / name / "package.json").read_text())
         print(name, installed["version"], flush=True)
 
@@ -79,7 +72,7 @@ def main() -> None:
         shutil.rmtree(COPY)
     copy_checkout()
     # With an older Python, pip would select older frameworks.
-    run(*CONDA_CREATE.split(), "--prefix", RUNTIMES, "python", f"nodejs={newest_node_lts(datetime.date.today())}")
+    run(*CONDA_CREATE.split(), "--prefix", RUNTIMES, "python", f"nodejs={NODE_LTS}")
     run("python", "--version")
     run("node", "--version")
     install_python_packages()

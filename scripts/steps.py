@@ -276,13 +276,16 @@ REST = {
     ),
 }
 
-# A new Python can fail it without any change here, so no publishing workflow waits for it.
+# A new runtime can fail these without any change here, so no publishing workflow waits for them.
 NEWEST = {
     "test-python-newest": Step(
         f'BIN="$CARGO_TARGET_DIR/python/newest/bin"; "$BIN/python" --version; {INSTALL_WHEEL}\n'
         + pytest(WITHOUT_PYTHON_WEB),
         "build-wheel build-newest-python",
         wants="redis-server openssl",
+    ),
+    "test-javascript-newest": Step(
+        f'export PATH="{tools.NEWEST_NODE_BIN}:$PATH"; node --version\n' + node_test("fast"), "build-npm", "newest-node"
     ),
 }
 
@@ -486,6 +489,7 @@ MANUAL = [
 STEPS = {**BUILDS, **TEST, **REST, **NEWEST, **BURST, **PLATFORMS, **LATEST, **CHECK, **PACKAGES, "format": FORMAT}
 GROUPS = {
     "test": list(TEST),
+    "test-newest": list(NEWEST),
     "test-rest": list(REST),
     "test-manual": MANUAL,
     "test-burst": list(BURST),

@@ -1,5 +1,6 @@
 """Knows the programs of the system that builds and tests need: how to find each, and how to install it."""
 
+import datetime
 import functools
 import os
 import shutil
@@ -43,6 +44,12 @@ def rust_targets(*targets: str) -> Tool:
     return Tool(probe=" && ".join(probes), rustup=f"target add {' '.join(targets)}")
 
 
+def newest_node_lts(today: datetime.date) -> int:
+    """From Node.js 26 on, a major version has the number of its year, and becomes LTS in that October."""
+    year = today.year if today.month > 10 else today.year - 1
+    return year - 2000
+
+
 # Maven's plugins and the libraries of pom.xml. So the tests need no other registry.
 JAVA = """maven libjna-java libjakarta-servlet-api-java libgoogle-gson-java junit5 libtomcat10-embed-java
     libtomcat10-java libsurefire-java libmaven-compiler-plugin-java libmaven-resources-plugin-java
@@ -54,6 +61,8 @@ NODE_WITH_SQLITE = " || ".join(
     f'"{node}" --require node:sqlite --print process.execPath' for node in ("node", UNPACKED / "node-sqlite/bin/node")
 )
 NEWEST_PYTHON = UNPACKED / "newest-python/bin/python"
+NODE_LTS = newest_node_lts(datetime.date.today())
+NEWEST_NODE_BIN = UNPACKED / "newest-node/bin"
 JDK_21 = UNPACKED / "jdk21"
 HAS_POSTGRES = "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb"
 SANITIZES = "echo 'int main(void) { return 0; }' | clang -fsanitize=address,undefined -x c - -o /dev/null"
@@ -93,6 +102,11 @@ TOOLS = {
     "mingw": Tool("gcc-mingw-w64-x86-64-win32", probe="command -v x86_64-w64-mingw32-gcc"),
     "mongod": Tool(conda="mongodb=8", advice="MongoDB, or micromamba to install it"),
     "musl-gcc": Tool("musl-tools"),
+    "newest-node": Tool(
+        probe=f'"{NEWEST_NODE_BIN}/node" --version | grep -F v{NODE_LTS}.',
+        conda=f"nodejs={NODE_LTS}",
+        advice="micromamba, to install Node.js",
+    ),
     "newest-python": Tool(probe=f'ls "{NEWEST_PYTHON}"', conda="python", advice="micromamba, to install Python"),
     "nginx": Tool("nginx", "nginx"),
     "node": Tool("", "node", f"{NEW_NODE} && command -v npm", advice="Node.js 20.19 or later from https://nodejs.org"),

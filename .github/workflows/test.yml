@@ -1,5 +1,5 @@
 # Runs the tests for every push and pull request, and before a release.
-# It leaves out the steps that need an idle machine, which a shared runner is not, and the one on the newest Python.
+# It leaves out the steps that need an idle machine, which a shared runner is not, and those on the newest Python and Node.js.
 name: test
 
 on:
