@@ -91,7 +91,12 @@ const encoder = new TextEncoder();
 const KEPT = 1 << 16;
 let kept = new Uint8Array(8192);
 
-/** Decodes a binary string, in which each character stands for one byte. */
+/**
+ * Decodes a binary string, in which each character stands for one byte. It is left out of the declarations, because a
+ * generic `Uint8Array` needs TypeScript 5.7.
+ *
+ * @internal
+ */
 export function bytesOf(text: string): Uint8Array<ArrayBuffer> {
   const all = new Uint8Array(text.length);
   for (let at = 0; at < all.length; at++) all[at] = text.charCodeAt(at);

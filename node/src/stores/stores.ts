@@ -125,8 +125,16 @@ export function recordStore(description: string, send: (request: RecordRequest) 
   });
 }
 
+/** Not inferred, because the declarations would then have a generic `Uint8Array`, which needs TypeScript 5.7. */
+interface AppliedMessage {
+  reply: string;
+  record: Uint8Array | undefined;
+  isChanged: boolean;
+  endsAtMs: number;
+}
+
 /** Applies a message to a record. `undefined` is the record of a key that is not stored. */
-export function applyToRecord(message: string, record: Uint8Array | undefined, nowMs: number) {
+export function applyToRecord(message: string, record: Uint8Array | undefined, nowMs: number): AppliedMessage {
   if (typeof message !== "string") wrongType("message", message, "a string");
   const before = record ?? new Uint8Array();
   const [reply = "", endsAtMs, bytes = ""] = withRecords().applyToRecord(message, before, integer("now_ms", nowMs));

@@ -82,6 +82,20 @@ test("strict TypeScript accepts the types in ES modules and CommonJS, resolved a
   }
 });
 
+test("TypeScript 5.2 accepts the types without skipLibCheck, in a project for Node.js", async () => {
+  const subpaths = ["fetch", "concurrency", "testing", "wasm"].map((name) => `import "ratelimit-rs/${name}";`);
+  const program = [...subpaths, TYPED].join("\n");
+  const { folder, node } = await project({ "module.mts": program, "common.cts": program });
+  const tsc = join(import.meta.dirname, "node_modules/typescript-oldest/bin/tsc");
+  const flags = ["--noEmit", "--strict", "--target", "es2022", "--lib", "es2022", "--module", "node16"];
+  const types = ["--typeRoots", join(modules, "@types"), "--types", "node"];
+  const failed = await node(tsc, ...flags, ...types, join(folder, "module.mts"), join(folder, "common.cts")).then(
+    () => "",
+    ({ stdout, stderr }) => stdout + stderr,
+  );
+  assert.equal(failed, "");
+});
+
 test("esbuild, vite and webpack bundle it for browsers, and the bundles work", async () => {
   const { folder, node } = await project({ "main.mjs": IMPORT });
   const entry = join(folder, "main.mjs");
