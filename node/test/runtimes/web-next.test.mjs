@@ -41,9 +41,25 @@ const FILES = {
     outputFileTracingExcludes: { "next-server": ["webpack", "typescript", "sharp"].map((name) => "**/node_modules/" + name + "/**") },
   };`,
   "middleware.js": `
+    import { NextResponse } from "next/server";
     import { byIp, rateLimit } from "ratelimit-rs/next";
     const skip = (request) => request.headers.has("next-router-prefetch") || ["/chat", "/form"].includes(request.nextUrl.pathname);
-    export const middleware = rateLimit("sliding 9/day", { name: "site", key: byIp({ trustedProxies: 1 }), skip })();
+    class Rejection extends NextResponse {
+      constructor({ reason }) {
+        super(reason, { status: 401 });
+      }
+    }
+    function handler({ url, nextUrl }) {
+      if (nextUrl.search === "?next") return NextResponse.next();
+      if (nextUrl.search === "?rewrite") return NextResponse.rewrite(new URL("/open", url));
+      if (nextUrl.search === "?reject") return new Rejection({ reason: "wrong password" });
+    }
+    const limited = rateLimit("sliding 9/day", { name: "site", key: byIp({ trustedProxies: 1 }), skip })(handler);
+    export async function middleware(request) {
+      const response = await limited(request);
+      response.cookies?.set("theme", "dark");
+      return response;
+    }
     ${/^export const config = .*/m.exec(example)[0]}
   `,
   "app/login/route.js": `
@@ -105,6 +121,18 @@ test("Next limits all requests by a middleware, and a route in Redis", async (co
   assert.equal(await shared("sliding 2/day", { name: "login", store: redis.url, deadlineMs }).remaining("203.0.113.8"), 1);
 
   await context.test("the login guide's server action returns a denial as its message", () => checkLoginForm(port));
+
+  await context.test("the middleware's own NextResponse keeps its effect and its cookies", async () => {
+    for (const [path, status, body] of [
+      ["/open?next", 200, '"hello"'],
+      ["/elsewhere?rewrite", 200, '"hello"'],
+      ["/open?reject", 401, "wrong password"],
+    ]) {
+      const got = await get(path, "203.0.113.9");
+      assert.deepEqual([got.status, got.body, String(got.headers["set-cookie"])], [status, body, "theme=dark; Path=/"], path);
+      assert.match(got.headers.ratelimit, /^"site";/, path);
+    }
+  });
 
   await context.test("a concurrency limit cancels a stream whose client has left before the first byte", async () => {
     const reaches = (state) => until(() => ask(port, "/chat"), ({ body }) => body === state);
