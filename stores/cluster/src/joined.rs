@@ -50,7 +50,7 @@ impl Joined {
             insecure: config.insecure,
             announce,
             address,
-            can_be_listed: !taken && listen.port() != 0,
+            is_port_configured: listen.port() != 0,
             taken: taken.then_some(listen),
             parent: parent_port.map(|port| SocketAddr::new(listen.ip(), port)),
         };

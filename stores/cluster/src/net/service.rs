@@ -21,12 +21,12 @@ use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The cap on unauthenticated connections. One more evicts the oldest.
 const MAX_HANDSHAKES: usize = 64;
@@ -37,7 +37,7 @@ const RELAY_AFTER: Duration = Duration::from_millis(300);
 /// The timeout of a dial.
 const DIAL: Duration = Duration::from_secs(3);
 /// The minimum duration of initial discovery, so that peers that list this process, but are not on its list, can find
-/// it.
+/// it. It also covers the time in which a shared port changes hands.
 const TO_BE_FOUND: Duration = Duration::from_millis(500);
 /// A warning is not repeated within this time.
 const REPEAT_WARNING: Duration = Duration::from_secs(60);
@@ -58,8 +58,8 @@ pub(crate) struct Settings {
     pub(crate) announce: Option<SocketAddr>,
     /// The address that was bound.
     pub(crate) address: SocketAddr,
-    /// Whether the user chose this port, so that the lists of other processes can contain it.
-    pub(crate) can_be_listed: bool,
+    /// Whether `listen` names a port, even a taken one. Other processes may then look for the cluster there.
+    pub(crate) is_port_configured: bool,
     /// The configured listen address, if another process holds it.
     pub(crate) taken: Option<SocketAddr>,
     /// Where the parent listens, in the child of a fork.
@@ -234,7 +234,7 @@ impl Service {
     /// Tells the node that discovery is complete. A slow dial continues in the background.
     async fn end_search(self: Arc<Self>, search: Search, mut ended: mpsc::Receiver<()>) {
         let _ = timeout(SEARCH, ended.recv()).await;
-        if self.settings.can_be_listed {
+        if self.settings.is_port_configured {
             sleep(TO_BE_FOUND.saturating_sub(self.start.elapsed())).await;
         }
         self.hub.searched(search);

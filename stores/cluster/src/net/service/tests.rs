@@ -1,8 +1,12 @@
-//! Discovery with slow DNS. The members use loopback sockets, but the test answers each lookup and moves the time.
+//! Discovery with slow DNS or a shared port. The members use loopback sockets, but the test answers each lookup and
+//! moves the time.
 
 use super::{Service, Settings};
 use crate::call::{ClusterCall, Limit, Operation, Reply, StoredKey};
-use crate::net::Hub;
+use crate::config::ClusterConfig;
+use crate::joined::Joined;
+use crate::net::fork::NotInherited;
+use crate::net::{Hub, LastGood};
 use crate::node::NodeId;
 use ratelimit_core::{AsKey, ManualClock, Policy};
 use std::cell::RefCell;
@@ -48,7 +52,7 @@ impl Network {
             insecure: false,
             announce: None,
             address: listener.local_addr().unwrap(),
-            can_be_listed: false,
+            is_port_configured: false,
             taken: None,
             parent: None,
         };
@@ -190,6 +194,27 @@ async fn a_name_keeps_its_addresses_until_the_next_lookup_ends() {
     assert_eq!(member.status().missing, [address.to_string()]);
     network.answer(NAME, &[]).await;
     until(|| member.status().missing == [NAME]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_newcomer_does_not_lead_alone_while_the_shared_port_changes_hands() {
+    let network = Network::default();
+    let stays = network.exhausted_leader().await;
+    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    port.set_nonblocking(true).unwrap();
+    let config = ClusterConfig::new(Vec::<String>::new()).name("test").listen(port.local_addr().unwrap().to_string());
+    let joined = Joined::start(&config, &LastGood::default(), Some(Handle::current()), Arc::default(), None).unwrap();
+    let newcomer = &joined.service;
+    network.clocks.borrow_mut().push(newcomer.hub.use_manual_clock());
+    let early = take_limit(newcomer);
+
+    // The holder exits before it has named the others, so the newcomer schedules another dial.
+    until(|| port.accept().is_ok()).await;
+    until(|| newcomer.hub.due().next.is_some()).await;
+    let port = TcpListener::from_std(port).unwrap();
+    stays.spawn(stays.clone().listen((NotInherited::new(&port), port)));
+    network.pass(200).await;
+    assert!(!is_allowed(early).await);
 }
 
 #[test]
