@@ -212,11 +212,15 @@ impl Hub {
 
     /// Does what is due, and returns the time until the next tick is.
     pub(crate) fn tick(&self) -> Duration {
-        let wait = self.enter(|state, now| {
+        let (wait, has_detached) = self.enter(|state, now| {
+            let has_detached = state.detach_overdue(now);
             state.tick(now);
-            state.tick_ms = state.wake_at_ms().min(state.probe_at_ms(now));
-            state.tick_ms.saturating_sub(now.mono_ms)
+            state.tick_ms = state.wake_at_ms().min(state.probe_at_ms(now)).min(state.detach_at_ms());
+            (state.tick_ms.saturating_sub(now.mono_ms), has_detached)
         });
+        if has_detached {
+            self.search.notify_one();
+        }
         Duration::from_millis(wait.max(1))
     }
 
@@ -313,6 +317,7 @@ impl Hub {
                 dialled_by,
                 silence: Silence::since(since_ms),
                 told,
+                detach_at_ms: None,
             };
             state.attached.insert(member.id, attached);
             let address = announce.unwrap_or(SocketAddr::new(ip, port));

@@ -19,6 +19,8 @@ use tokio::sync::oneshot;
 /// A connection is considered broken if nothing arrives for this long after a ping. A paused process detects its own
 /// pause sooner.
 const PING_TIMEOUT_MS: u64 = 900;
+/// How long the reader has to detach a peer that is down.
+const DRAIN_MS: u64 = 200;
 
 /// All mutable state of a process. The hub's lock guards it.
 pub(super) struct State {
@@ -57,6 +59,8 @@ pub(super) struct Attached {
     pub(super) silence: Silence,
     /// Notified when the first list of connections arrives.
     pub(super) told: Option<oneshot::Sender<()>>,
+    /// When a tick detaches it. Set once the peer is reported as down.
+    pub(super) detach_at_ms: Option<u64>,
 }
 
 impl State {
@@ -180,6 +184,24 @@ impl State {
         self.changes(changes, now);
     }
 
+    /// Detaches the peers that are down and that their readers have not detached in time. Returns whether there were any.
+    ///
+    /// On Windows, closing a connection may not wake its reader. A paused leader would then never be replaced.
+    pub(super) fn detach_overdue(&mut self, now: Now) -> bool {
+        let is_overdue = |attached: &Attached| attached.detach_at_ms.is_some_and(|at_ms| at_ms <= now.mono_ms);
+        let overdue = self.attached.iter().filter(|(_, attached)| is_overdue(attached));
+        let ids: Vec<NodeId> = overdue.map(|(id, _)| *id).collect();
+        for id in &ids {
+            self.detach(*id, now);
+        }
+        !ids.is_empty()
+    }
+
+    /// Returns when `detach_overdue` is due.
+    pub(super) fn detach_at_ms(&self) -> u64 {
+        self.attached.values().filter_map(|attached| attached.detach_at_ms).min().unwrap_or(u64::MAX)
+    }
+
     pub(super) fn received(&mut self, from: NodeId, frame: Frame, now: Now) {
         self.node.note(from, Evidence::Contact);
         match frame {
@@ -243,7 +265,11 @@ impl State {
                     self.changes(changes, now);
                 }
                 Event::Down(id) => {
-                    self.detach(id, now);
+                    // The reader detaches it after the frames that have arrived, because one may announce its exit.
+                    if let Some(attached) = self.attached.get_mut(&id) {
+                        attached.connection.close();
+                        attached.detach_at_ms.get_or_insert(now.mono_ms + DRAIN_MS);
+                    }
                     let changes = self.routes.member(id, false);
                     self.changes(changes, now);
                 }
@@ -267,6 +293,8 @@ impl State {
                         self.targets.forget(id);
                     }
                 }
+                // Any frame on a new relay would count as contact, and no Hello can follow to announce the exit.
+                Change::Opened(_) | Change::Relay(..) if self.has_left => {}
                 Change::Opened(id) => {
                     for (messages, input) in [
                         (SLICES, Input::KnowsSlices(id)),

@@ -1,3 +1,5 @@
+mod exits;
+
 use super::{Arc, Hub, Input, NodeId, SocketAddr, State, lock};
 use crate::net::frame::{Frame, Member, Relay, Relayed};
 use ratelimit_core::ManualClock;
