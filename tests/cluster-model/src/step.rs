@@ -161,8 +161,12 @@ impl State {
             if self.faults.resets > 0 {
                 steps.push(Step::Reset(me));
             }
-            if is_leaving && has_room && !self.has_said_hello(me, at) {
-                steps.push(Step::SendHello(me, at));
+            // It repeats its Hello to its decider, and greets any other process on a new connection.
+            for other in Self::others(me) {
+                let can_hear = self.processes[other].health != Health::Stopped && self.has_path(me, other, without);
+                if is_leaving && has_room && can_hear && !self.has_said_hello(me, other) {
+                    steps.push(Step::SendHello(me, other));
+                }
             }
         }
         if has_caller {

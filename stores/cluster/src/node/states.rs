@@ -103,6 +103,8 @@ impl Node {
         self.share_resets(peer);
         match self.mode {
             Mode::Waiting => self.greet(&[peer]),
+            // Without this Hello, the peer would report the exit as a loss.
+            Mode::Following(..) if self.is_leaving => self.greet(&[peer]),
             Mode::Leading => self.send(peer, 0, Body::Probe),
             Mode::Following(..) | Mode::Left => {}
         }

@@ -136,7 +136,7 @@ impl Both {
 
     /// Sends the Hello or Probe that a process has ready for another one.
     fn send(&mut self, from: usize, to: usize, expected: Kind) {
-        let outputs = if matches!(self.processes[from].node.mode, Mode::Following(..)) {
+        let outputs = if self.processes[from].node.leader() == Some(self.id(to)) {
             self.processes[from].mono_ms += 200;
             self.input(from, Input::Tick)
         } else {

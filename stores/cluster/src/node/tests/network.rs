@@ -2,6 +2,7 @@
 
 mod calls;
 mod detector;
+mod links;
 mod members;
 mod trace;
 
@@ -59,6 +60,8 @@ pub(super) struct Network {
     pub(super) max_skew_ms: u64,
     /// Whether a Backup has a random delay of its own, besides waiting for earlier messages.
     pub(super) delays_backups: bool,
+    /// Whether the last messages of a process that has left still arrive, as they do if no connection breaks.
+    pub(super) drains_links: bool,
     is_traced: bool,
     groups: u32,
     /// The number of each connection of two processes, direct or through a third one.
@@ -111,6 +114,7 @@ impl Network {
             slice_bytes: usize::MAX,
             is_mixed: true,
             delays_backups: true,
+            drains_links: false,
             max_skew_ms: 119_999,
             is_traced: super::search::traced_seed().is_some(),
             groups: 1,
@@ -191,35 +195,23 @@ impl Network {
             && (is_direct(a, b) || thirds.any(|third| is_direct(a, third) && is_direct(third, b)))
     }
 
-    fn connect(&mut self, a: usize, b: usize) {
-        if self.links.contains_key(&pair(a, b)) || !self.reaches(a, b) {
-            return;
-        }
-        self.number += 1;
-        let number = self.number;
-        self.links.insert(pair(a, b), number);
-        for (process, other) in [(a, b), (b, a)] {
-            let after_ms = self.random.below(4);
-            self.last_arrival.insert((other, process, number), self.now_ms + after_ms);
-            self.schedule(after_ms, Event::Opened(process, other, number));
-        }
-    }
-
-    /// Closes a link. Messages under way are lost.
-    pub(super) fn disconnect(&mut self, a: usize, b: usize) {
-        let Some(number) = self.links.remove(&pair(a, b)) else { return };
-        for (process, other) in [(a, b), (b, a)] {
-            let after_ms = self.random.below(10);
-            self.schedule(after_ms, Event::Closed(process, other, number));
-        }
-    }
-
     /// Ends a process without any warning to others.
     pub(super) fn crash(&mut self, process: usize) {
         self.processes[process].is_alive = false;
         for other in self.alive() {
             self.disconnect(process, other);
             self.schedule(15, Event::Down(other, process));
+        }
+    }
+
+    /// Ends a process that has left.
+    fn exit(&mut self, process: usize) {
+        self.processes[process].is_alive = false;
+        for other in self.alive() {
+            self.disconnect(process, other);
+        }
+        for other in self.alive() {
+            self.schedule(15 + self.drain_ms(process, other), Event::Down(other, process));
         }
     }
 
@@ -261,36 +253,8 @@ impl Network {
                 }
             }
             Event::Input(process, input) => self.input(process, input),
-            // A link that has ended must not replace its successor.
-            Event::Opened(process, other, link) if self.processes[process].links.get(&other) > Some(&link) => {}
-            Event::Opened(process, other, link) => {
-                let id = self.processes[other].node.id;
-                // As in `Routes`, a new connection first closes the one that it replaces.
-                if self.processes[process].links.remove(&other).is_some() {
-                    self.input(process, Input::Closed(id));
-                }
-                self.processes[process].links.insert(other, link);
-                self.input(process, Input::Up(id));
-                if self.are_new(process, other) {
-                    self.input(process, Input::KnowsSlices(id));
-                    self.input(process, Input::KnowsQuotas(id));
-                    self.input(process, Input::KnowsCalendars(id));
-                    self.input(process, Input::KnowsClocks(id));
-                    self.input(process, Input::KnowsHandover(id));
-                }
-                self.input(process, Input::Opened(id));
-                // If the link has ended already, its Closed may have come first and been ignored.
-                if self.links.get(&pair(process, other)) != Some(&link) {
-                    self.schedule(1, Event::Closed(process, other, link));
-                }
-            }
-            Event::Closed(process, other, link) => {
-                if self.processes[process].links.get(&other) == Some(&link) {
-                    self.processes[process].links.remove(&other);
-                    let id = self.processes[other].node.id;
-                    self.input(process, Input::Closed(id));
-                }
-            }
+            Event::Opened(process, other, link) => self.opened(process, other, link),
+            Event::Closed(process, other, link) => self.closed(process, other, link),
             Event::Down(process, other) => {
                 if !self.processes[process].links.contains_key(&other) {
                     let id = self.processes[other].node.id;
@@ -350,11 +314,7 @@ impl Network {
                 Output::Send(to, message) => self.send(process, to, &message),
                 Output::Reply(id, reply) => self.reply(id, &reply),
                 Output::Search => self.search(process),
-                Output::Left => {
-                    self.processes[process].is_alive = false;
-                    self.alive().into_iter().for_each(|other| self.disconnect(process, other));
-                    self.alive().into_iter().for_each(|other| self.schedule(15, Event::Down(other, process)));
-                }
+                Output::Left => self.exit(process),
             }
         }
         let wake_at_ms = self.processes[process].node.wake_at_ms().max(self.now_ms + 1);

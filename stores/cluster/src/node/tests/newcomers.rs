@@ -1,6 +1,6 @@
 //! A process joins while another one leaves, crashes or is cut off. Then the newcomer leads.
 //!
-//! - It reports a loss exactly if the other is unreachable, or was in contact and sent no farewell.
+//! - It reports a loss exactly if the other is unreachable, or crashed after contact.
 //! - It counts all permits in every case.
 
 use super::group::{Group, id};
@@ -8,7 +8,7 @@ use super::network::Network;
 use super::rules::{key, later, limit, take};
 use super::search::{search, traced_seed};
 use crate::call::{Operation, Reply};
-use crate::node::{Evidence, Input, Mode};
+use crate::node::{Evidence, Input, Mode, Node};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 const LEADER: usize = 0;
@@ -26,6 +26,7 @@ enum Fate {
 fn simulate(seed: u64, fate: Fate) -> bool {
     let mut network = Network::new(seed, vec![limit("9/day")]);
     network.max_skew_ms = 0;
+    network.drains_links = true;
     let take = Operation::Take { key: key("ada"), cost: 1 };
     for process in [LEADER, OTHER] {
         network.start();
@@ -54,7 +55,7 @@ fn simulate(seed: u64, fate: Fate) -> bool {
     let Reply::Decision(decision) = network.await_reply(NEWCOMER, 0, take) else { panic!("no decision") };
     let (newcomer, other) = (&network.processes[NEWCOMER].node, network.processes[OTHER].node.id);
     let had_contact = network.contacts.contains(&(OTHER, NEWCOMER));
-    let is_lost = fate == Fate::IsCutOff || (had_contact && !newcomer.has_left(other));
+    let is_lost = fate == Fate::IsCutOff || (fate == Fate::Crashes && had_contact);
     assert_eq!((newcomer.mode, decision.remaining), (Mode::Leading, 6), "{fate:?}");
     assert_eq!((decision.degraded, newcomer.expects(other)), (is_lost, is_lost), "{fate:?}");
     fate == Fate::Leaves && !had_contact
@@ -119,4 +120,19 @@ fn a_leaving_process_still_waits_for_one_whose_loss_is_not_reported() {
     assert!(!is_reported(&mut group));
     group.step(0, Input::Leave);
     assert_eq!(group.nodes[0].mode, Mode::Waiting);
+}
+
+#[test]
+fn a_leaving_process_that_follows_its_successor_announces_its_exit_to_a_newcomer() {
+    let mut group = Group::new(2, 10);
+    group.inputs.push_back((LEADER, Input::Leave));
+    group.run(4);
+    assert!(matches!(group.nodes[LEADER].mode, Mode::Following(..)));
+    group.nodes.push(Node::new(id(NEWCOMER), 10, group.now));
+    group.inputs.push_front((LEADER, Input::Opened(id(NEWCOMER))));
+    group.inputs.push_front((NEWCOMER, Input::Opened(id(LEADER))));
+    later(&mut group, 200);
+    assert_eq!(group.nodes[LEADER].mode, Mode::Left);
+    group.step(NEWCOMER, Input::Down(id(LEADER)));
+    assert!(group.nodes[NEWCOMER].has_left(id(LEADER)));
 }

@@ -17,13 +17,20 @@ impl Network {
                     self.silent_since_ms.remove(&(a, b));
                     self.silent_since_ms.remove(&(b, a));
                     self.connect(a, b);
-                    self.contact(a, b);
-                    self.contact(b, a);
+                    self.ping(a, b);
+                    self.ping(b, a);
                 } else {
                     self.suspect(a, b);
                     self.suspect(b, a);
                 }
             }
+        }
+    }
+
+    /// A process can ping only once its own end of the link is open.
+    fn ping(&mut self, from: usize, to: usize) {
+        if self.processes[from].links.contains_key(&to) {
+            self.contact(from, to);
         }
     }
 
