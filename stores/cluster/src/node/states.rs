@@ -231,6 +231,13 @@ impl Node {
             (self.mode, self.repeat_at_ms) = (Mode::Leading, self.now.mono_ms);
             self.handover = None;
             self.use_backups();
+            // The roster goes by address, so it misses a member whose port another process has taken over.
+            if self.peers.is_degraded(self.now.mono_ms) {
+                log::warn!(
+                    "ratelimit cluster {}: this process now leads after a member was lost; the counters may be incomplete",
+                    self.cluster
+                );
+            }
         }
     }
 

@@ -3,31 +3,12 @@
 use super::group::{Group, id};
 use super::quotas::{connect, crash, cut_off, groups};
 use super::rules::{key, later, limit, take};
+use super::warnings::Warnings;
 use crate::call::Operation;
 use crate::node::resets::MAX_RESETS;
 use crate::node::{Input, Mode};
-use std::cell::RefCell;
 
 const QUOTA: &str = "9/day";
-
-thread_local! {
-    static WARNINGS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
-}
-
-/// Keeps the warnings of each thread apart, because other tests run meanwhile.
-struct Logger;
-
-impl log::Log for Logger {
-    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
-        true
-    }
-
-    fn log(&self, record: &log::Record<'_>) {
-        WARNINGS.with_borrow_mut(|warnings| warnings.push(record.args().to_string()));
-    }
-
-    fn flush(&self) {}
-}
 
 /// Lets the last of three processes take a permit of two keys, and leave.
 fn take_and_leave(group: &mut Group) {
@@ -107,9 +88,8 @@ fn a_paused_leader_keeps_the_books_unless_an_older_release_has_replaced_it() {
 
 #[test]
 fn yielding_to_an_older_release_warns_only_if_it_drops_the_book_of_an_exited_member() {
-    log::set_logger(&Logger).unwrap();
-    log::set_max_level(log::LevelFilter::Warn);
     for has_exited in [false, true] {
+        let warnings = Warnings::capture();
         let mut group = Group::new(3, 10);
         cut_off(&mut group, 0);
         let _ = take(&mut group, 2, &limit(QUOTA), "ada");
@@ -122,7 +102,6 @@ fn yielding_to_an_older_release_warns_only_if_it_drops_the_book_of_an_exited_mem
         later(&mut group, 500);
         assert_eq!(group.nodes[1].leader(), Some(id(0)));
         assert_eq!(used(&mut group), [u32::from(!has_exited), 0]);
-        let warnings = WARNINGS.take().concat();
-        assert_eq!(warnings.matches("dropped the counters of members").count(), usize::from(has_exited), "{warnings}");
+        assert_eq!(warnings.count("dropped the counters of members"), usize::from(has_exited));
     }
 }

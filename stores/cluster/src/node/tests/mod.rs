@@ -10,6 +10,7 @@ mod newcomers;
 mod pauses;
 mod quotas;
 mod recycling;
+mod restarts;
 mod rules;
 mod search;
 mod simulation;
@@ -17,6 +18,7 @@ mod simulation;
 mod subject;
 mod sweeps;
 mod vectors;
+mod warnings;
 
 use super::Message;
 

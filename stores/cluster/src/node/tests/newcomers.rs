@@ -7,6 +7,7 @@ use super::group::{Group, id};
 use super::network::Network;
 use super::rules::{key, later, limit, take};
 use super::search::{search, traced_seed};
+use super::warnings::{LEADS_AFTER_LOSS, Warnings};
 use crate::call::{Operation, Reply};
 use crate::node::{Evidence, Input, Mode, Node};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -49,6 +50,7 @@ fn simulate(seed: u64, fate: Fate) -> bool {
         network.start_knowing(OTHER);
     }
     network.run_until(network.now_ms + 2_000);
+    let warnings = Warnings::capture();
     network.leave(LEADER);
     network.run_until(network.now_ms + 1_000);
 
@@ -58,6 +60,7 @@ fn simulate(seed: u64, fate: Fate) -> bool {
     let is_lost = fate == Fate::IsCutOff || (fate == Fate::Crashes && had_contact);
     assert_eq!((newcomer.mode, decision.remaining), (Mode::Leading, 6), "{fate:?}");
     assert_eq!((decision.degraded, newcomer.expects(other)), (is_lost, is_lost), "{fate:?}");
+    assert_eq!(warnings.count(LEADS_AFTER_LOSS), usize::from(is_lost), "{fate:?}");
     fate == Fate::Leaves && !had_contact
 }
 
