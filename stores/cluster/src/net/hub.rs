@@ -36,6 +36,8 @@ pub(crate) struct Hub {
     pub(crate) freed: Notify,
     /// The next tick is earlier than it was.
     pub(crate) earlier: Notify,
+    /// Set once a leader has accepted this process as its follower.
+    pub(crate) found_leader: watch::Sender<bool>,
     /// Set once the process has left the cluster: whether its counters were handed over.
     pub(crate) left: watch::Sender<Option<bool>>,
 }
@@ -77,6 +79,7 @@ impl Hub {
             search,
             freed,
             earlier,
+            found_leader: watch::Sender::new(false),
             left: watch::Sender::new(None),
         }
     }
@@ -119,13 +122,15 @@ impl Hub {
         if let Some(pause_ms) = pause_ms {
             state.start_again(pause_ms, now);
         }
+        let had_found_leader = state.node.has_found_leader();
         let result = f(&mut state, now);
+        let has_found_leader = state.node.has_found_leader();
         let is_preparing = state.node.is_preparing();
         state.calls.report(is_preparing, now.mono_ms);
         let written = std::mem::take(&mut state.written);
         let is_earlier = state.wake_at_ms() < state.tick_ms;
         // A leader names all its members, so a lookup that hangs need not delay a handover.
-        let skips_lookups = state.awaits_lookups && (state.node.has_found_leader() || state.node.is_leaving());
+        let skips_lookups = state.awaits_lookups && (has_found_leader || state.node.is_leaving());
         if skips_lookups {
             state.awaits_lookups = false;
         }
@@ -137,6 +142,9 @@ impl Hub {
         }
         if searches || skips_lookups {
             self.search.notify_one();
+        }
+        if has_found_leader && !had_found_leader {
+            self.found_leader.send_replace(true);
         }
         if has_left {
             self.end_leaving(true);
@@ -215,7 +223,7 @@ impl Hub {
         let (wait, has_detached) = self.enter(|state, now| {
             let has_detached = state.detach_overdue(now);
             state.tick(now);
-            state.tick_ms = state.wake_at_ms().min(state.probe_at_ms(now)).min(state.detach_at_ms());
+            state.tick_ms = state.wake_at_ms().min(state.probe_at_ms(now));
             (state.tick_ms.saturating_sub(now.mono_ms), has_detached)
         });
         if has_detached {

@@ -234,8 +234,12 @@ impl Service {
     /// Tells the node that discovery is complete. A slow dial continues in the background.
     async fn end_search(self: Arc<Self>, search: Search, mut ended: mpsc::Receiver<()>) {
         let _ = timeout(SEARCH, ended.recv()).await;
-        if self.settings.is_port_configured {
-            sleep(TO_BE_FOUND.saturating_sub(self.start.elapsed())).await;
+        let rest = TO_BE_FOUND.saturating_sub(self.start.elapsed());
+        if self.settings.taken.is_some() {
+            // A leader names its members, and hands its counters over. If it leaves, it must not have to wait here.
+            let _ = timeout(rest, self.hub.found_leader.subscribe().wait_for(|has_found| *has_found)).await;
+        } else if self.settings.is_port_configured {
+            sleep(rest).await;
         }
         self.hub.searched(search);
     }

@@ -93,7 +93,7 @@ impl State {
     }
 
     pub(super) fn wake_at_ms(&self) -> u64 {
-        self.node.wake_at_ms().min(self.members.wake_at_ms())
+        self.node.wake_at_ms().min(self.members.wake_at_ms()).min(self.detach_at_ms())
     }
 
     /// Recovers from a pause. Peers have closed their connections or will, and may have been replaced.
@@ -198,7 +198,7 @@ impl State {
     }
 
     /// Returns when `detach_overdue` is due.
-    pub(super) fn detach_at_ms(&self) -> u64 {
+    fn detach_at_ms(&self) -> u64 {
         self.attached.values().filter_map(|attached| attached.detach_at_ms).min().unwrap_or(u64::MAX)
     }
 

@@ -65,6 +65,14 @@ impl Network {
         Service::start(hub, settings, listener, Arc::new(resolver), Handle::current())
     }
 
+    fn join_on_taken_port(&self, address: SocketAddr) -> Joined {
+        let config = ClusterConfig::new(Vec::<String>::new()).name("test").listen(address.to_string());
+        let joined =
+            Joined::start(&config, &LastGood::default(), Some(Handle::current()), Arc::default(), None).unwrap();
+        self.clocks.borrow_mut().push(joined.service.hub.use_manual_clock());
+        joined
+    }
+
     /// Starts a leader that has granted the whole limit.
     async fn exhausted_leader(&self) -> Arc<Service> {
         let leader = self.join(&[]).await;
@@ -202,10 +210,8 @@ async fn a_newcomer_does_not_lead_alone_while_the_shared_port_changes_hands() {
     let stays = network.exhausted_leader().await;
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     port.set_nonblocking(true).unwrap();
-    let config = ClusterConfig::new(Vec::<String>::new()).name("test").listen(port.local_addr().unwrap().to_string());
-    let joined = Joined::start(&config, &LastGood::default(), Some(Handle::current()), Arc::default(), None).unwrap();
+    let joined = network.join_on_taken_port(port.local_addr().unwrap());
     let newcomer = &joined.service;
-    network.clocks.borrow_mut().push(newcomer.hub.use_manual_clock());
     let early = take_limit(newcomer);
 
     // The holder exits before it has named the others, so the newcomer schedules another dial.
@@ -215,6 +221,16 @@ async fn a_newcomer_does_not_lead_alone_while_the_shared_port_changes_hands() {
     stays.spawn(stays.clone().listen((NotInherited::new(&port), port)));
     network.pass(200).await;
     assert!(!is_allowed(early).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_hands_over_at_once_to_a_newcomer_that_shares_its_port() {
+    let network = Network::default();
+    let leader = network.exhausted_leader().await;
+    let joined = network.join_on_taken_port(leader.settings.address);
+    assert!(!is_allowed(take_limit(&joined.service)).await);
+    assert!(leave_at_once(&leader).await);
+    assert!(!is_allowed(take_limit(&joined.service)).await);
 }
 
 #[test]
