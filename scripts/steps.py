@@ -335,7 +335,10 @@ LATEST = {
         )
     ),
     "test-latest-builds": with_latest(
-        node_test("runtimes/web-next.test.mjs runtimes/next-responses.test.mjs runtimes/frameworks.test.mjs")
+        node_test(
+            "runtimes/web-next.test.mjs runtimes/next-responses.test.mjs runtimes/next-subclasses.test.mjs "
+            "runtimes/frameworks.test.mjs"
+        )
     ),
     "test-latest-web": with_latest(NO_EXTRA_CAS + f"{WEB_TABLE} ${{ARGS:-{FRAMEWORKS.replace('axum', '')}}}"),
 }

@@ -50,9 +50,9 @@ const FILES = {
       }
     }
     function handler({ url, nextUrl }) {
-      if (nextUrl.search === "?next") return NextResponse.next();
-      if (nextUrl.search === "?rewrite") return NextResponse.rewrite(new URL("/open", url));
-      if (nextUrl.search === "?reject") return new Rejection({ reason: "wrong password" });
+      if (nextUrl.searchParams.has("next")) return NextResponse.next();
+      if (nextUrl.searchParams.has("rewrite")) return NextResponse.rewrite(new URL("/open", url));
+      if (nextUrl.searchParams.has("reject")) return new Rejection({ reason: "wrong password" });
     }
     const limited = rateLimit("sliding 9/day", { name: "site", key: byIp({ trustedProxies: 1 }), skip })(handler);
     export async function middleware(request) {
