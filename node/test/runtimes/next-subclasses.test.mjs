@@ -87,7 +87,10 @@ for (const [adapterName, adapter] of Object.entries(ADAPTERS)) {
     });
 
     test(`${adapterName}, ${pathName}: any other response becomes a plain one`, async () => {
-      for (const [name, Class] of Object.entries(OTHERS)) assert.equal((await copyOf(Class)).constructor, Response, name);
+      for (const [name, Class] of Object.entries(OTHERS)) {
+        const copy = await copyOf(Class);
+        assert.equal(copy.constructor, Response, name);
+      }
     });
   }
 }
