@@ -120,7 +120,8 @@ class Runner(unittest.TestCase):
 
     def test_make_lists_every_test_and_every_tool_is_known(self) -> None:
         listed = re.findall(r"^(test-[a-z-]+): ##", (tools.ROOT / "Makefile").read_text(), re.MULTILINE)
-        others = ["test-all", "test-rest", "test-burst", "test-platforms", "test-recovery", "test-fresh", "test-manual"]
+        groups = ["test-all", "test-newest", "test-rest", "test-burst", "test-platforms", "test-manual"]
+        others = [*groups, "test-recovery", "test-fresh"]
         self.assertEqual(
             set(listed), {*steps.TEST, *steps.REST, *steps.NEWEST, *steps.BURST, *steps.PLATFORMS, *others}
         )
