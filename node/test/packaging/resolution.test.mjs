@@ -42,6 +42,13 @@ const TYPED = `
   { using ends = new Limiter("1/s"); ends.allow("a"); }
 `;
 
+/** Returns what a run of the compiler printed if it failed, or else the empty string. */
+const errorsOf = (compiling) =>
+  compiling.then(
+    () => "",
+    ({ stdout, stderr }) => stdout + stderr,
+  );
+
 test("strict TypeScript accepts the types in ES modules and CommonJS, resolved as by Node.js and by bundlers", async () => {
   const { folder, node } = await project({
     "module.mts": TYPED,
@@ -74,10 +81,7 @@ test("strict TypeScript accepts the types in ES modules and CommonJS, resolved a
     ["module.mts", "--module", "nodenext"],
     ["bundled.ts", ...bundler],
   ]) {
-    const failed = await node(tsc, ...strict, ...flags, join(folder, file)).then(
-      () => "",
-      ({ stdout }) => stdout,
-    );
+    const failed = await errorsOf(node(tsc, ...strict, ...flags, join(folder, file)));
     assert.equal(failed, "", `${file} ${flags}`);
   }
 });
@@ -89,10 +93,7 @@ test("TypeScript 5.2 accepts the types without skipLibCheck, in a project for No
   const tsc = join(import.meta.dirname, "node_modules/typescript-oldest/bin/tsc");
   const flags = ["--noEmit", "--strict", "--target", "es2022", "--lib", "es2022", "--module", "node16"];
   const types = ["--typeRoots", join(modules, "@types"), "--types", "node"];
-  const failed = await node(tsc, ...flags, ...types, join(folder, "module.mts"), join(folder, "common.cts")).then(
-    () => "",
-    ({ stdout, stderr }) => stdout + stderr,
-  );
+  const failed = await errorsOf(node(tsc, ...flags, ...types, join(folder, "module.mts"), join(folder, "common.cts")));
   assert.equal(failed, "");
 });
 
