@@ -236,7 +236,8 @@ impl Service {
         let _ = timeout(SEARCH, ended.recv()).await;
         let rest = TO_BE_FOUND.saturating_sub(self.start.elapsed());
         if self.settings.taken.is_some() {
-            // A leader names its members, and hands its counters over. If it leaves, it must not have to wait here.
+            // Once a leader has accepted this process, it knows the other members. Waiting longer would only delay
+            // that leader's exit, because this process could not take over.
             let _ = timeout(rest, self.hub.found_leader.subscribe().wait_for(|has_found| *has_found)).await;
         } else if self.settings.is_port_configured {
             sleep(rest).await;
