@@ -1,4 +1,4 @@
-"""Builds, measures, and writes docs/performance.md, its chart and the README's table: `measure.py [--build] [PART...]`.
+"""Builds, measures, and writes the pages' tables, the chart and the README's table: `measure.py [--build] [PART...]`.
 
 BUILD=no uses what was built before. ROUNDS sets the number of rounds. All rounds, also the rejected ones, are in
 target/bench/PART.tsv.
@@ -26,7 +26,7 @@ from tools import ROOT, TARGET
 import page
 import versions
 
-PAGE = ROOT / "docs/performance.md"
+PAGE = page.PERFORMANCE
 WORK = TARGET / "bench"
 VARIABLES = {
     "BENCH": str(WORK),
@@ -71,7 +71,7 @@ BUILDS = {
 
 @dataclass(frozen=True)
 class Part:
-    """One table of the page."""
+    """One table of a page."""
 
     programs: list[str]
     """Commands for bash that print results. Each run gets an empty $FOLDER, and the empty servers that it names:
@@ -187,7 +187,7 @@ def main(arguments: list[str]) -> None:
     if "--build" not in arguments:
         path = f"{VARIABLES['BIN']}:{recipes.environment()['PATH']}"
         os.environ.update(VARIABLES, PATH=path, PYTHONPATH=str(ROOT / "benches"))
-        failed |= page.update(PAGE, [part for part in parts if part not in failed], measure)
+        failed |= page.update(page.PAGES, [part for part in parts if part not in failed], measure)
         try:
             page.write(ROOT / "README.md", "headlines", page.headlines(PAGE.read_text(encoding="utf-8")))
         except ValueError as error:

@@ -1,4 +1,4 @@
-"""Writes the tables of docs/performance.md, and the figures that the README quotes from them.
+"""Writes the tables of docs/performance.md and benches/README.md, and the figures that the project's README quotes.
 
 Every benchmark program prints one line for each round, with tabs between five fields:
 
@@ -15,6 +15,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import median, quantiles
 
+ROOT = Path(__file__).resolve().parents[1]
+PERFORMANCE = ROOT / "docs/performance.md"
+# Each table is on the one page that has its marker.
+PAGES = [PERFORMANCE, ROOT / "benches/README.md"]
+
 HEAD = "| what | beside | ratio | ours | theirs |\n|---|---|--:|--:|--:|"
 UNITS = {
     "s": [(1.0, " s"), (1e-3, " ms"), (1e-6, " µs"), (1e-9, " ns")],
@@ -27,7 +32,7 @@ MIN_ROUNDS = 5
 # Even an idle virtual machine changes its speed for seconds at a time, and a table needs all of its rows.
 ATTEMPTS = 15
 
-# The rows of the README's table and of the chart: a label, and the row in the page. Each is beside a well-known
+# The rows of the README's table and of the chart: a label, and the row in PERFORMANCE. Each is beside a well-known
 # library that does the same job. Rust's and Fastify's are not our best cases. The README names their workloads.
 HEADLINES = [
     ("Python check", "traffic", "Python", "limits, moving window"),
@@ -154,11 +159,20 @@ def write(file: Path, part: str, content: str) -> None:
     file.write_text(f"{text[:start]}\n{content}\n\n{text[end:]}", encoding="utf-8")
 
 
-def update(page: Path, parts: Iterable[str], measure: Callable[[str], tuple[list[Row], str]]) -> dict[str, str]:
+def page_of(pages: list[Path], part: str) -> Path:
+    marker = f"<!-- bench-{part} -->"
+    found = [page for page in pages if marker in page.read_text(encoding="utf-8")]
+    if len(found) != 1:
+        raise ValueError(f"{len(found)} pages have the line {marker}, must be exactly one")
+    return found[0]
+
+
+def update(pages: list[Path], parts: Iterable[str], measure: Callable[[str], tuple[list[Row], str]]) -> dict[str, str]:
     """Rewrites each part with the rows and the caption that `measure` returns. Returns why parts have failed."""
     failed = {}
     for part in parts:
         try:
+            page = page_of(pages, part)
             rows, caption = measure(part)
             write(page, part, f"{table(rows)}\n\n{caption}")
         except Exception as error:  # Whatever it is, the other parts still run.

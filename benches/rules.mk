@@ -1,6 +1,6 @@
 MEASURE := PYTHONPATH=scripts $(PYTHON) benches/measure.py
 
-##@ Benchmarks. Each writes its table in docs/performance.md
+##@ Benchmarks. Each writes its table in docs/performance.md or benches/README.md
 
 bench: ## Run all comparisons. Needs Linux and an idle machine
 	@$(MEASURE)

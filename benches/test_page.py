@@ -1,4 +1,4 @@
-"""Tests what writes docs/performance.md and the README's figures."""
+"""Tests what writes docs/performance.md, benches/README.md and the project README's figures."""
 
 import io
 import re
@@ -11,6 +11,9 @@ import page
 
 HERE = Path(__file__).resolve().parent
 PAGE = (HERE.parent / "docs/performance.md").read_text(encoding="utf-8")
+MORE = (HERE / "README.md").read_text(encoding="utf-8")
+MARKER = re.compile(r"<!-- bench-(\S+) -->")
+TARGETS = re.findall(r"(?m)^bench-(?!build|instructions)([a-z-]+):", (HERE / "rules.mk").read_text())
 TEXT = "A\n<!-- bench-a-web -->\nold web\n<!-- end -->\nB\n<!-- bench-a -->\nold\n<!-- end -->\nC\n"
 GOOD = "check\tpeer\ts\t3e-8\t2e-8\n" * 5
 # Of five rounds, the second and the fourth are the quartiles.
@@ -36,17 +39,23 @@ class Program:
             return [row.line() for row in page.steady_rows(self.run)]
 
 
-def update(outputs: dict[str, str | None], text: str = TEXT) -> tuple[str, list[str]]:
+def update_pages(outputs: dict[str, str | None], texts: list[str]) -> tuple[list[str], list[str]]:
     def measure(part: str) -> tuple[list[page.Row], str]:
         if (output := outputs[part]) is None:
             raise OSError("the program has failed")
         return page.steady_rows(lambda _: output), "Machine."
 
     with tempfile.TemporaryDirectory() as folder, redirect_stdout(io.StringIO()):
-        file = Path(folder, "page.md")
-        file.write_text(text, encoding="utf-8")
-        failed = page.update(file, outputs, measure)
-        return file.read_text(encoding="utf-8"), list(failed)
+        files = [Path(folder, f"{index}.md") for index in range(len(texts))]
+        for file, text in zip(files, texts, strict=True):
+            file.write_text(text, encoding="utf-8")
+        failed = page.update(files, outputs, measure)
+        return [file.read_text(encoding="utf-8") for file in files], list(failed)
+
+
+def update(outputs: dict[str, str | None], text: str = TEXT) -> tuple[str, list[str]]:
+    [written], failed = update_pages(outputs, [text])
+    return written, failed
 
 
 class Rows(unittest.TestCase):
@@ -109,9 +118,33 @@ class Page(unittest.TestCase):
         text = TEXT.replace("<!-- end -->", "", 1)
         self.assertEqual(update({"a-web": GOOD, "b": GOOD}, text), (text, ["a-web", "b"]))
 
-    def test_the_page_has_every_part(self) -> None:
-        targets = re.findall(r"(?m)^bench-(?!build|instructions)([a-z-]+):", (HERE / "rules.mk").read_text())
-        self.assertCountEqual(re.findall(r"<!-- bench-(\S+) -->", PAGE), targets)
+    def test_a_part_on_two_pages_is_written_to_neither(self) -> None:
+        self.assertEqual(update_pages({"a": GOOD}, [TEXT, TEXT]), ([TEXT, TEXT], ["a"]))
+
+    def test_the_pages_have_every_part_once(self) -> None:
+        self.assertCountEqual(MARKER.findall(PAGE + MORE), TARGETS)
+
+    def test_a_whole_run_writes_every_table_of_both_pages(self) -> None:
+        outputs = {part: rounds(part, FLAT) for part in TARGETS}
+        written, failed = update_pages(outputs, [file.read_text(encoding="utf-8") for file in page.PAGES])
+        self.assertEqual(failed, [])
+        for old, new in zip([PAGE, MORE], written, strict=True):
+            for part in MARKER.findall(old):
+                self.assertEqual(page.figures(new, part, part, "peer"), ["1.0", "100 s", "100 s"])
+
+    def test_the_page_names_each_library_that_is_faster_on_the_other_page(self) -> None:
+        summary = PAGE.partition("## More benchmarks\n")[2].partition("\n## ")[0]
+        faster = set()
+        for part in MARKER.findall(MORE):
+            *lines, _, caption = page.find(MORE, part)[0].strip().splitlines()
+            for line in lines[2:]:
+                _, _, beside, ratio, *_ = line.split("|")
+                library = beside.partition(",")[0].strip()
+                # The caption has the version of each library, which tells them from our own baselines.
+                if float(ratio) > 1 and f" {library.lower()} " in caption:
+                    faster.add(library)
+        self.assertTrue(faster)
+        self.assertEqual([library for library in faster if library not in summary], [])
 
     def test_the_chart_shows_the_ratios_of_the_page(self) -> None:
         picture = (HERE.parent / "docs/performance.svg").read_text(encoding="utf-8")
@@ -119,7 +152,7 @@ class Page(unittest.TestCase):
         self.assertEqual(shown, [page.figures(PAGE, *row)[0] for _, *row in page.HEADLINES])
 
     def test_all_tables_come_from_one_machine(self) -> None:
-        self.assertEqual(len(set(re.findall(r"(?m)^(\d+ cores of .*?): ", PAGE))), 1)
+        self.assertEqual(len(set(re.findall(r"(?m)^(\d+ cores of .*?): ", PAGE + MORE))), 1)
 
     def test_the_readme_has_the_figures_and_the_machine_of_the_page(self) -> None:
         readme = (HERE.parent / "README.md").read_text(encoding="utf-8")

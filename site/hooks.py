@@ -27,7 +27,15 @@ TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 # What scripts/steps.py generates before it runs MkDocs.
 RUSTDOC, TYPEDOC, PLAYGROUND = TARGET / "doc", TARGET / "site-parts/typescript", TARGET / "site-parts/playground"
 
-PAGES = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md", "docs/*.md"]
+PAGES = [
+    "README.md",
+    "ARCHITECTURE.md",
+    "CONTRIBUTING.md",
+    "CHANGELOG.md",
+    "SECURITY.md",
+    "docs/*.md",
+    "benches/README.md",
+]
 LINK = re.compile(r"(?:\]\(|^\[.*\]: |src=\")([^)#\s\"]+)", re.MULTILINE)
 # Longer files, such as test vectors, take seconds to highlight.
 MAX_HIGHLIGHTED_CHARS = 20_000

@@ -102,6 +102,7 @@ nav:
       - docs/reference/cli.md
       - docs/reference/*
       - docs/performance.md
+      - benches/README.md
   - API:
       - Python: [api/python/*]
       - TypeScript: [api/typescript/*]
