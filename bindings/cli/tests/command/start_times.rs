@@ -155,7 +155,7 @@ fn the_log_with_whole_seconds_is_named_among_several() {
 
 #[test]
 fn the_manuals_format_with_milliseconds_denies_nothing_of_an_even_client() {
-    let page = std::fs::read_to_string(root("docs/reference/cli.md")).unwrap();
+    let page = std::fs::read_to_string(root("docs/reference/access-logs.md")).unwrap();
     let section = page.split_once("### Test a per-second limit").unwrap().1;
     let limit = section.split_once("--limit \"").unwrap().1.split_once('"').unwrap().0;
     let format = section.split_once("--format '").unwrap().1.split_once('\'').unwrap().0;
