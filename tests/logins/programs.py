@@ -23,6 +23,8 @@ GUIDE, GO, JAVA = "login.md", "../languages/go.md", "../languages/java.md"
 Command = list[str | Path]
 USER_IDS = {f"user{number}{domain}": number for number in range(40) for domain in ("", "@example.com")}
 """The accounts under the limit across addresses, with two names each."""
+NAME_IN_OUTAGE = "unreachable"
+"""Under Auth.js with that limit, the lookup of this name fails as if the database were down."""
 
 
 def inline(title: str, start: str) -> list[str]:
@@ -138,13 +140,26 @@ def express(directory: Path) -> Command:
         "Limit an account across addresses", exports="clientIp, findUserId, isValidForUser, lastAddresses"
     )
     with_users = {"byIp()": "byIp({ trustedProxies: 1 })", '[["ada", 42]]': json.dumps(list(USER_IDS.items()))}
+    authjs = changed(js_guide("Auth.js", exports="authorize"), {"byIp()": "byIp({ trustedProxies: 1 })"})
+    moved_catch = {
+        "const attempt = await beginLogin(clientIp(request), username).catch": (
+            "const isRight = await isValidForUser(clientIp(request), username, password).catch"
+        ),
+        "  if (!(await isValid(username, password))) return null;\n  await attempt.cancel();": (
+            "  if (!isRight) return null;"
+        ),
+    }
+    outage = 'Object.assign(new Error("no database"), { code: "ECONNREFUSED" })'
+    failing_lookup = {"// Your password check's own lookup.": f'if (name === "{NAME_IN_OUTAGE}") throw {outage};'}
+    account_limit = changed(block(GUIDE, "Limit an account across addresses", "js"), failing_lookup)
     modules = {
         "account-wide": changed(account_wide, with_users),
         "for-nest": js_guide("Nest") + f"export const beginInNest = (request, username) => {call_in_nest};",
         "plain": js_guide("Passport", "GraphQL and tRPC", exports="app, login, sendDenial") + to_trpc,
         "express4": changed(js_guide(), {'from "express"': 'from "express4"'}),
         "lockout": changed(with_queue, {'name: "login-account"': f'name: "login-account", {lockout}'}),
-        "authjs": changed(js_guide("Auth.js", exports="authorize"), {"byIp()": "byIp({ trustedProxies: 1 })"}),
+        "authjs": authjs,
+        "authjs-account-wide": changed(authjs, moved_catch) + account_limit,
         "middleware": js_guide("Limit a login that you cannot edit", exports="app, attempts, authRoutes"),
     }
     for index, rule in enumerate(inline("Refund only successful logins", "refundIf:")):

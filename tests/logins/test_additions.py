@@ -1,10 +1,12 @@
 """The guide's lockout, queue and middleware keep their stated bounds."""
 
 import subprocess
+from dataclasses import replace
 
 from guides import block, changed
 from hooks import EVERY_ATTEMPT, REFUNDING, TWO_CALLS
 from passwords import RIGHT, WRONG
+from programs import NAME_IN_OUTAGE
 from tools import TARGET
 from users import DENIED, REJECTED, WELCOME, each_of
 
@@ -42,6 +44,19 @@ def test_with_a_queue_all_ten_pass(user):
 def test_a_challenge_is_no_failure(hook, user):
     assert [user.send(hook.path, ({}, "")) for _ in range(25)] == [REJECTED] * 25
     assert user.log_in(RIGHT) == WELCOME
+
+
+@each_of({"authjs": replace(TWO_CALLS["authjs"], path="/auth/callback/user?callbackUrl=/welcome")})
+def test_with_the_account_limit_only_a_denial_and_a_bad_name_become_failed_sign_ins(user):
+    def target(password, name):
+        user.log_in(password, name)
+        return user.last_text.partition("/auth/")[2]
+
+    assert user.log_in(RIGHT, "grace") == WELCOME
+    assert target(RIGHT, NAME_IN_OUTAGE) == "error?error=Configuration"
+    assert target(RIGHT, "a" * 257) == "signin?error=CredentialsSignin&code=bad_name"
+    assert user.repeat(5, WRONG, "grace") == [REJECTED] * 5
+    assert target(RIGHT, "grace") == "signin?error=CredentialsSignin&code=rate_limited"
 
 
 @each_of(EVERY_ATTEMPT)

@@ -33,6 +33,8 @@ class User:
         self.hook, self.passwords = hook, passwords
         self.address = new_address()
         self.retry_after_s = 0
+        self.last_text = ""
+        """The location of the last response, or else its body."""
         self._ports = itertools.cycle(ports)
 
     def log_in(self, password: str, name: object = "ada") -> str:
@@ -64,6 +66,7 @@ class User:
             connection.request("POST", path, body.encode(), headers)
             response = connection.getresponse()
             text = response.getheader("location") or response.read().decode()
+        self.last_text = text
         assert response.status < 500, text
         if self.hook.denial and self.hook.denial in text:
             return DENIED

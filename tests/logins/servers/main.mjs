@@ -10,6 +10,7 @@ import passport from "passport";
 import { RateLimited } from "ratelimit-rs";
 import { clientIp, findUserId, isValidForUser, lastAddresses } from "./account-wide.mjs";
 import { authorize } from "./authjs.mjs";
+import { authorize as authorizeUser } from "./authjs-account-wide.mjs";
 import { compare } from "./compare.mjs";
 import { isValidInTurn } from "./lockout.mjs";
 import { nest } from "./nest.mjs";
@@ -53,7 +54,7 @@ app.use("/nest", (request, response) => nest(request, response));
 const redirects = { session: false, successRedirect: "/welcome", failureRedirect: "/form" };
 app.post("/passport", express.json(), passport.authenticate("local", redirects));
 
-const providers = [Credentials({ authorize })];
+const providers = [Credentials({ authorize }), Credentials({ id: "user", authorize: authorizeUser })];
 app.use("/auth", ExpressAuth({ providers, secret: "test", trustHost: true, skipCSRFCheck }));
 
 const schema = buildSchema(`
