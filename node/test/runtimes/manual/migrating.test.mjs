@@ -260,4 +260,26 @@ section("Pass the numbers in each call", ONLY_AFTER, async (load) => {
   for (const isAllowed of [true, true, false]) assert.equal(await hit("search", "ada", 2, 366 * 86_400), isAllowed);
 });
 
+test("an action has a name for each of its policies", async () => {
+  const [code] = guide.section("Pass the numbers in each call").blocks(["js"]);
+  const recorder = "const names = []; const shared = (_, { name }) => ({ check: () => names.push(name) });";
+  const [hit, names] = await run(code.replace(/^import .*/, recorder), "[hit, names]");
+  await hit("search", "ada", 2, 60);
+  await hit("search", "ada", 2, 3600);
+  await hit("search", "ada", 9, 3600);
+  assert.equal(new Set(names).size, 3);
+});
+
+test("a fractional minTime of bottleneck keeps its rate", async () => {
+  const clock = new ManualClock(0);
+  const limiter = new Limiter(await evaluate(guide.section("Coming from bottleneck").codeInRow("minTime")), { clock });
+  limiter.allow("all", limiter.remaining("all"));
+  let permits = 0;
+  for (let ms = 0; ms < 1000; ms++) {
+    clock.advance(1);
+    while (limiter.allow("all")) permits += 1;
+  }
+  assert.equal(permits, 700);
+});
+
 test("every section has a test", () => assert.deepEqual([...untested], []));

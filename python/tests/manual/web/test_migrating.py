@@ -4,6 +4,7 @@ A `py` block uses the other library, and a `python` block uses ours. Each runs o
 """
 
 import asyncio
+import re
 import uuid
 from types import SimpleNamespace
 from typing import Any
@@ -11,18 +12,21 @@ from typing import Any
 import fastapi
 import manual
 import pytest
+from conftest import Redis
 from django.core.cache import cache
 from django.http import HttpResponse
 from django.urls import path
 from interfaces import call, django_site, passed
+from interpreter import said
 from ninja import NinjaAPI, Router, throttling
 from rest_framework.authentication import BaseAuthentication
 from rest_framework.views import APIView
 
-from ratelimit import ManualClock, RateLimitException
+from ratelimit import Concurrency, Limiter, ManualClock, RateLimitException
 from ratelimit.web import RateLimit
 
 PAGE = manual.page("docs/guides/migrating-python.md")
+COMMON = manual.page("docs/guides/migrating.md")
 BEFORE, AFTER = "py", "python"
 # Other tests run the same page, and memory:// shares counters by name.
 OWN_COUNTERS = {"prefix": "migrating"}
@@ -197,3 +201,40 @@ def test_the_older_ratelimit() -> None:
 def test_numbers_in_each_call() -> None:
     hit = run("Pass the numbers in each call")["hit"]
     assert [hit("search", "ada", 2, 3600) for _ in range(3)] == [True, True, False]
+
+
+def test_an_action_with_several_policies_causes_no_warning_after_a_restart(redis: Redis) -> None:
+    code = PAGE.section("Pass the numbers in each call").program(AFTER).replace("memory://", redis.url)
+    action = uuid.uuid4().hex
+    calls = "".join(f"assert hit({action!r}, 'ada', {numbers})\n" for numbers in ("2, 60", "2, 3600", "9, 3600"))
+    assert [said(code + calls) for _ in range(2)] == ["", ""]
+
+
+def permits_per_second(policy: str) -> float:
+    """Empties a bucket in each millisecond of two seconds."""
+    clock = ManualClock(0)
+    limiter = Limiter(policy, clock=clock)
+    limiter.allow("all", limiter.remaining("all"))
+    permits = 0
+    for _ in range(2000):
+        clock.advance(1)
+        while limiter.allow("all"):
+            permits += 1
+    return permits / 2
+
+
+def test_a_fraction_keeps_its_rate_and_a_rounded_interval_does_not() -> None:
+    section = COMMON.section("Convert a fractional rate")
+    assert [permits_per_second(policy) for policy in section.inlines("bucket ")] == [2.5, 700]
+    assert round(permits_per_second(f"bucket 14 + {section.inline('1/')}") / 700, 2) == 1.43
+    for rate in (0.5, 2.5, 700):
+        assert permits_per_second(eval(section.inline('f"bucket'), {"burst": 14, "per_second": rate})) == rate
+
+
+@pytest.mark.parametrize(("kind", "limit"), [(Limiter, "1/day"), (Concurrency, 1)])
+def test_the_largest_max_waiters(kind: Any, limit: Any) -> None:
+    [number] = re.findall(r"up to ([\d,]+)", COMMON.section("What has a bound").text)
+    largest = int(number.replace(",", ""))
+    kind(limit, max_waiters=largest)
+    with pytest.raises(ValueError, match="max_waiters"):
+        kind(limit, max_waiters=largest + 1)
