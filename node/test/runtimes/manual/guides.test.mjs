@@ -7,9 +7,10 @@ import { after, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { transformSync } from "esbuild";
-import { Limiter, ManualClock } from "ratelimit-rs";
+import { Limiter, ManualClock, pacedFetch, RateLimited } from "ratelimit-rs";
 import { setClock } from "ratelimit-rs/testing";
 import { readManual } from "../../support/manual.mjs";
+import { startApi } from "../../support/paced-api.mjs";
 import { startRedis } from "../../support/redis.mjs";
 import { addLongDeadlines } from "../../support/time.mjs";
 
@@ -116,6 +117,32 @@ test("an adaptive client does not flood a slow API", (context) =>
 
 test("an adaptive client slows down below one call a second", (context) =>
   findsTheRate(context, { rate: 0.75, maxRate: 2, jobs: 100, tickMs: 50, burst: 1, minUsed: 0.7 }));
+
+test("a redirect takes a permit for its target only if the crawler follows it itself", async (context) => {
+  const target = await startApi(context);
+  const redirect = [302, { location: target.url }];
+  const origin = await startApi(context, redirect, redirect);
+  const limiter = new Limiter("sliding 5/day");
+  const paced = pacedFetch(limiter, { timeoutMs: 0 });
+  await paced(origin.url);
+  assert.deepEqual([target.heads.length, limiter.remaining(target.key)], [1, 5]);
+
+  const option = readManual("docs/guides/pacing.md", "Pace an HTTP client").inline("redirect:");
+  const response = await paced(origin.url, new Function(`return { ${option} }`)());
+  await paced(response.headers.get("location"));
+  assert.deepEqual([target.heads.length, limiter.remaining(target.key)], [2, 4]);
+});
+
+test("a wait in a body pauses the client only through block", async () => {
+  const limiter = new Limiter("sliding 5/day", { clock: new ManualClock(0) });
+  const fetch = async () => Response.json({ retry_after: 30 }, { status: 429 });
+  const send = () => pacedFetch(limiter, { timeoutMs: 0, fetch })("https://api.example.com/");
+  const key = JSON.parse(readManual("docs/guides/pacing.md", "Pauses").inline('"api.'));
+  const body = await (await send()).json();
+  assert.equal(limiter.peek(key).retryAfterMs, 1000);
+  limiter.block(key, { ms: body.retry_after * 1000 });
+  await assert.rejects(send(), (error) => error instanceof RateLimited && error.decision.retryAfterMs === 30_000);
+});
 
 test("jobs keep their distance after a stall", async (context) => {
   const clock = new ManualClock(0);
