@@ -9,12 +9,12 @@ import { ManualClock, shared } from "ratelimit-rs";
 import * as fastify from "ratelimit-rs/fastify";
 import * as nest from "ratelimit-rs/nest";
 import { setClock } from "ratelimit-rs/testing";
-import { changed } from "../../support/manual.mjs";
+import { changed, readManual } from "../../support/manual.mjs";
 import { seen, served } from "../../support/servers.mjs";
 import { addLongDeadlines } from "../../support/time.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
-import { configured, inline, paste, recipeOf, SITE_LIMIT, sectionOf } from "./pasted-recipes.mjs";
-import { from, header, limits, next, passes, redis } from "./recipes.mjs";
+import { configured, inline, paste, recipeOf, SITE_LIMIT } from "./pasted-recipes.mjs";
+import { from, header, limits, next, passes, redis, WEB } from "./recipes.mjs";
 
 const TITLE = "Ban a client";
 const PREFLIGHT = {
@@ -35,7 +35,7 @@ function attach(code, lines, names) {
 
 /** Returns the page's registrations, in its order. `limit` replaces the policy, and `hook` goes where the page says. */
 function fastifySteps(limit, hook = "") {
-  const steps = sectionOf(TITLE).inlines("await app.register").join("\n");
+  const steps = readManual(WEB, "Bans in Fastify").inlines("await app.register").join("\n");
   return changed(changed(steps, 'limit: "sliding 100/minute"', hook + limit), "...storage", `${hook} ...storage`);
 }
 
@@ -69,7 +69,7 @@ async function onNest(context, code, ...adapter) {
   class App {}
   const providers = [];
   const names = { providers, APP_GUARD, rateLimit: nest.rateLimit, byIp: nest.byIp };
-  const banned = await attach(code, `providers.push(${inline(TITLE, "{ provide")})`, names);
+  const banned = await attach(code, `providers.push(${inline("What a ban does not stop", "{ provide")})`, names);
   const canActivate = (call) => call.switchToHttp().getRequest().headers["x-token"] !== "wrong";
   providers.push({ provide: APP_GUARD, useValue: { canActivate } });
   Module({ imports: [nest.RateLimitModule.forRoot("sliding 5/minute")], controllers: [Shop], providers })(App);

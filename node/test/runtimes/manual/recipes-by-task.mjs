@@ -99,7 +99,7 @@ export const PASTED = {
     await statuses(crowded, "/search", 299, INVENTED);
     await limits(crowded, "/search", 1, ADA);
 
-    for (const [name, userId] of rowsOf(USERS, ["Fastify", "Koa", "Hono", "Nest"])) {
+    for (const [name, userId] of rowsOf("Users in other frameworks", ["Fastify", "Koa", "Hono", "Nest"])) {
       let user;
       const logInAndRead = (byIp) => (request) => {
         LOG_IN[name](request, user);

@@ -19,6 +19,7 @@ import { RECIPE_PAGES, SITE_LIMIT, configured, inline, paste, recipeOf, recipeSe
 import "./recipes-ban.mjs";
 import { ATTACHING, PASTED } from "./recipes-by-task.mjs";
 import "./recipes-in-outage.mjs";
+import { WEBSOCKETS } from "./recipes-websockets.mjs";
 import {
   WEB, adapted, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, redis,
   serve, withCommon, write,
@@ -152,7 +153,7 @@ const RECIPES = {
       assert.equal(await next(app, "/health", 8, from(client)), 200);
     }),
   },
-  [WEB]: { ...FRAMEWORKS, ...ATTACHING },
+  [WEB]: { ...FRAMEWORKS, ...ATTACHING, ...WEBSOCKETS },
   "docs/guides/plans.md": PLANS,
   [TESTS]: {
     "Reset or disable limits": (_, code) => passesAsTests(`${code}

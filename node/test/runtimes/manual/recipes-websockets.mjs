@@ -1,0 +1,71 @@
+// Checks that the page's handshake for `ws` enforces the recipe "Ban a client", which the middleware alone does not.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { WebSocket } from "ws";
+import { changed, readManual } from "../../support/manual.mjs";
+import { configured, recipeOf } from "./pasted-recipes.mjs";
+import { load, WEB } from "./recipes.mjs";
+
+const TITLE = "WebSockets in Express and Koa";
+const BANNED = "203.0.113.9";
+const OTHER = "203.0.113.10";
+const OPENED = 101;
+const APPLICATIONS = {
+  express: 'import express from "express";\nconst app = express();',
+  koa: 'import Koa from "koa";\nconst app = new Koa();',
+};
+
+/** Serves the ban and `code` behind a proxy on this host. */
+async function start(context, framework, code) {
+  const ban = changed(configured(recipeOf("Ban a client")), "10.0.0.0/8", "127.0.0.1");
+  const program = [
+    `import { rateLimit } from "ratelimit-rs/${framework}";`,
+    APPLICATIONS[framework],
+    ban.replace("ratelimit-rs/express", `ratelimit-rs/${framework}`),
+    changed(code, "8000", '0, "127.0.0.1"'),
+  ];
+  const { server, banned } = await load(program.join("\n"), "server, banned");
+  context.after(() => server.close());
+  if (!server.listening) await once(server, "listening");
+  return { port: server.address().port, banned };
+}
+
+/** Returns the status of a client's handshake. */
+function connect({ port }, client) {
+  return new Promise((resolve, reject) => {
+    const socket = new WebSocket(`ws://127.0.0.1:${port}`, { headers: { "x-forwarded-for": client } });
+    const finish = (status) => {
+      resolve(status);
+      socket.terminate();
+    };
+    socket.on("open", () => finish(OPENED));
+    socket.on("unexpected-response", (_, response) => finish(response.statusCode));
+    socket.on("error", reject);
+  });
+}
+
+const connect20 = (app, client) => Promise.all(Array.from({ length: 20 }, () => connect(app, client)));
+
+export const WEBSOCKETS = {
+  async [TITLE](context) {
+    const code = readManual(WEB, TITLE).block();
+    const { mock: logged } = context.mock.method(console, "error", () => {});
+    for (const framework of Object.keys(APPLICATIONS)) {
+      const unguarded = await start(context, framework, changed(code, "server, verifyClient", "server"));
+      assert.deepEqual(await connect20(unguarded, BANNED), Array(20).fill(OPENED));
+
+      const app = await start(context, framework, code);
+      assert.deepEqual(await connect20(app, BANNED), Array(20).fill(429));
+      assert.equal(await connect(app, `${OTHER}, ${BANNED}`), 429);
+      assert.equal(await connect(app, OTHER), OPENED);
+
+      // An error that the example left uncaught would fail this test.
+      const error = new Error("the check failed");
+      const { mock } = context.mock.method(app.banned, "check", () => Promise.reject(error));
+      assert.equal(await connect(app, OTHER), 500);
+      assert.deepEqual(logged.calls.at(-1).arguments, [error]);
+      mock.restore();
+      assert.equal(await connect(app, OTHER), OPENED);
+    }
+  },
+};
