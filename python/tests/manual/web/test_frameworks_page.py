@@ -35,16 +35,13 @@ def page() -> Iterator[Page]:
         yield Page(WEB, "memory://")
 
 
-def test_static_files(page: Page, tmp_path: Path) -> None:
+def test_static_files_are_free_with_per_route(tmp_path: Path) -> None:
     (tmp_path / "site.css").write_text("")
-    skips = [page.inline(f"skip=lambda request: request.{name}", "dict({})") for name in ("path", "scope")]
-    for options, count in [({}, 2), ({"per_route": True}, 8), (skips[0], 8)]:
+    for options, count in [({}, 2), ({"per_route": True}, 8)]:
         app = flask.Flask("shop", static_folder=tmp_path, static_url_path="/static")
         RateLimit("sliding 2/hour", **options).init_app(app)
         statuses = [app.test_client().get("/static/site.css", buffered=True).status_code for _ in range(8)]
         assert statuses.count(200) == count
-    limited = RateLimit("sliding 2/hour", **skips[1]).asgi(PlainTextResponse())
-    assert [passed(limited, url) for url in ("/static/site.css", "/")] == [8, 2]
 
 
 def test_websocket_messages(page: Page) -> None:

@@ -1,0 +1,134 @@
+"""The `skip` functions of "Skip requests by path" select the same requests under any prefix."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import flask
+import pytest
+from django.http import HttpResponse
+from django.urls import path
+from fastapi import FastAPI, Request
+from interfaces import call, django_site, passed
+from serving import serve
+from starlette._utils import get_route_path
+from test_recipes import WEB, Page
+
+import ratelimit
+from ratelimit.testing import use_clock
+from ratelimit.web import RateLimit, RateLimitMiddleware
+
+pytestmark = pytest.mark.filterwarnings("ignore:The `root_path` parameter is deprecated")
+
+SECTION = "Skip requests by path"
+URLS = ["/static/site.css", "/login"]
+
+
+@pytest.fixture
+def page() -> Iterator[Page]:
+    with use_clock(ratelimit.ManualClock()):
+        yield Page(WEB, "memory://")
+
+
+def option(page: Page, framework: str) -> str:
+    return page.source.section(SECTION).row(framework)[1].strip("`")
+
+
+def limit_of(page: Page, framework: str) -> RateLimit:
+    return RateLimit("sliding 2/hour", **eval(f"dict({option(page, framework)})", page))
+
+
+def under(prefix: str, app: Any) -> Any:
+    """Passes a prefix as a WSGI server does."""
+    return lambda environ, start_response: app(environ | {"SCRIPT_NAME": prefix}, start_response)
+
+
+@pytest.mark.parametrize("prefix", ["", "/shop"])
+def test_flask(page: Page, prefix: str) -> None:
+    app = flask.Flask("shop", static_folder=None)
+    app.get("/<path:rest>")(lambda rest: "")
+    limit_of(page, "Flask").init_app(app)
+    assert [passed(under(prefix, app), url) for url in URLS] == [8, 2]
+
+
+@pytest.mark.parametrize("prefix", ["", "/shop"])
+def test_django(page: Page, prefix: str) -> None:
+    urls = [path("<path:rest>", lambda request, rest: HttpResponse(request.path))]
+    with django_site("wsgi", urls, RATELIMIT=limit_of(page, "Django")) as app:
+        try:
+            assert [passed(under(prefix, app), url) for url in URLS] == [8, 2]
+            assert call(under(prefix, app), URLS[0]).body.decode() == prefix + URLS[0]
+        finally:
+            call(app)  # Django keeps a thread's script prefix until its next request.
+
+
+@pytest.mark.parametrize("root_path", ["", "/", "/shop", "/stat"])
+def test_fastapi_with_its_own_root_path(page: Page, root_path: str) -> None:
+    app = FastAPI(root_path=root_path)
+    app.add_middleware(RateLimitMiddleware, limit=limit_of(page, "FastAPI, Starlette"))
+    for url in URLS:
+        app.get(url)(lambda: "")
+    assert [passed(app, url) for url in URLS] == [8, 2]
+
+
+def test_a_route_that_begins_like_the_root_path_keeps_its_limit(page: Page) -> None:
+    app = FastAPI(root_path="/api")
+    limit = RateLimit("sliding 2/hour", skip=lambda request: page["route_path"](request) != "/api-keys")
+    app.add_middleware(RateLimitMiddleware, limit=limit)
+    for url in ("/api-keys", "/other"):
+        app.get(url)(lambda: "")
+    assert [passed(app, url) for url in ("/other", "/api-keys", "/api/api-keys")] == [8, 2, 0]
+
+
+def test_the_path_inside_a_mounted_application(page: Page) -> None:
+    app, mounted = FastAPI(), FastAPI()
+    mounted.add_middleware(RateLimitMiddleware, limit=limit_of(page, "FastAPI, Starlette"))
+    mounted.get("/{rest:path}")(lambda: "")
+    app.mount("/shop", mounted)
+    assert [passed(app, f"/shop{url}") for url in URLS] == [8, 2]
+
+
+def test_the_function_returns_the_path_that_starlette_routes_by(page: Page) -> None:
+    for root in ({}, *({"root_path": value} for value in ("", "/", "/api", "/api/"))):
+        for url in ("/", "//login", "/login", "/api", "/api/", "/api-keys", "/api/api", "/api//login"):
+            scope = {"type": "http", "path": url, **root}
+            assert page["route_path"](Request(scope)) == get_route_path(scope), scope
+
+
+SERVICE = """
+from django.conf import settings
+from django.core.asgi import get_asgi_application
+from django.http import HttpResponse
+from django.urls import path
+from fastapi import FastAPI
+from ratelimit.web import RateLimit, RateLimitMiddleware
+
+{function}
+
+fastapi = FastAPI()
+fastapi.add_middleware(RateLimitMiddleware, limit=RateLimit("sliding 2/day", {fastapi}))
+fastapi.get("/{{rest:path}}")(lambda: "")
+
+urlpatterns = [path("<path:rest>", lambda request, rest: HttpResponse())]
+settings.configure(
+    ROOT_URLCONF=__name__,
+    MIDDLEWARE=["ratelimit.web.django.RateLimitMiddleware"],
+    RATELIMIT=RateLimit("sliding 2/day", {django}),
+)
+django = get_asgi_application()
+
+
+async def app(scope, receive, send):
+    await (django if scope["query_string"] == b"django" else fastapi)(scope, receive, send)
+"""
+
+
+def test_fastapi_and_django_under_the_root_path_of_uvicorn(page: Page, tmp_path: Path) -> None:
+    function = page.source.section(SECTION).block("python")
+    options = {"fastapi": option(page, "FastAPI, Starlette"), "django": option(page, "Django")}
+    (tmp_path / "service.py").write_text(SERVICE.format(function=function, **options))
+    command = ["uvicorn", "service:app", "--port=PORT", "--root-path=/shop", "--lifespan=off"]
+    with serve(command, ready=URLS[0], folder=tmp_path) as server:
+        for framework in options:
+            statuses = [[server.ask(f"{url}?{framework}").status for _ in range(3)] for url in URLS]
+            assert statuses == [[200, 200, 200], [200, 200, 429]], framework
