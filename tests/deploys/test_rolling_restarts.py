@@ -41,6 +41,21 @@ app.get("/")(lambda: "hello")
 application = app
 """
 
+# Its handler would not run beside `lifespan=`.
+FASTAPI_WITH_EVENTS = f"""{PYTHON_START}
+from fastapi import FastAPI
+from ratelimit import Cluster
+from ratelimit.web import RateLimitMiddleware
+
+application = FastAPI()
+application.add_middleware(RateLimitMiddleware, limit="sliding 10/day", name="api", **options)
+application.get("/")(lambda: "hello")
+
+@application.on_event("shutdown")
+def shut_down():
+    {LEAVING.inline("Cluster.leave_all()")}
+"""
+
 DJANGO = f"""{LEAVING.block("python", "django_app")}{PYTHON_START}
 from django.conf import settings
 from django.core.asgi import get_asgi_application
@@ -152,6 +167,14 @@ class RollingRestarts(unittest.TestCase):
     def test_fastapi_on_uvicorn_with_workers(self):
         command = self.uvicorn(FASTAPI, "--workers=2", f"--timeout-worker-healthcheck={WAIT_S}")
         self.assert_exactly_the_limit_passes(command, workers=2)
+
+    def test_fastapi_with_a_shutdown_handler(self):
+        command = self.uvicorn(FASTAPI_WITH_EVENTS)
+        old = self.start(command, 0)
+        self.assertEqual([old.status() for _ in range(10)], [200] * 10)
+        new = self.start(command, 1)
+        old.stop()
+        self.assertEqual(new.status(), 429)
 
     def test_django_on_uvicorn(self):
         self.assert_exactly_the_limit_passes(self.uvicorn(DJANGO))
