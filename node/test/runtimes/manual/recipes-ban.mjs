@@ -69,7 +69,7 @@ async function onNest(context, code, ...adapter) {
   class App {}
   const providers = [];
   const names = { providers, APP_GUARD, rateLimit: nest.rateLimit, byIp: nest.byIp };
-  const banned = await attach(code, `providers.push(${inline("What a ban does not stop", "{ provide")})`, names);
+  const banned = await attach(code, `providers.push(${inline("Attach a ban in your framework", "{ provide")})`, names);
   const canActivate = (call) => call.switchToHttp().getRequest().headers["x-token"] !== "wrong";
   providers.push({ provide: APP_GUARD, useValue: { canActivate } });
   Module({ imports: [nest.RateLimitModule.forRoot("sliding 5/minute")], controllers: [Shop], providers })(App);

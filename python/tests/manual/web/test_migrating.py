@@ -205,6 +205,7 @@ def test_numbers_in_each_call() -> None:
 
 def test_an_action_with_several_policies_causes_no_warning_after_a_restart(redis: Redis) -> None:
     code = PAGE.section("Pass the numbers in each call").program(AFTER).replace("memory://", redis.url)
+    assert redis.url in code
     action = uuid.uuid4().hex
     calls = "".join(f"assert hit({action!r}, 'ada', {numbers})\n" for numbers in ("2, 60", "2, 3600", "9, 3600"))
     assert [said(code + calls) for _ in range(2)] == ["", ""]

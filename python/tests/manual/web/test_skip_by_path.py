@@ -7,7 +7,7 @@ from typing import Any
 import flask
 import pytest
 from django.http import HttpResponse
-from django.urls import path
+from django.urls import path, reverse
 from fastapi import FastAPI, Request
 from interfaces import call, django_site, passed
 from serving import serve
@@ -60,6 +60,16 @@ def test_django(page: Page, prefix: str) -> None:
             assert call(under(prefix, app), URLS[0]).body.decode() == prefix + URLS[0]
         finally:
             call(app)  # Django keeps a thread's script prefix until its next request.
+
+
+def test_a_reversed_url_of_django_matches_the_path_with_its_prefix(page: Page) -> None:
+    urls = [path("login", lambda request: HttpResponse(), name="login")]
+    limit = RateLimit("sliding 2/hour", skip=lambda request: request.path != reverse("login"))
+    with django_site("wsgi", urls, RATELIMIT=limit) as app:
+        try:
+            assert passed(under("/shop", app), "/login") == 2
+        finally:
+            call(app)
 
 
 @pytest.mark.parametrize("root_path", ["", "/", "/shop", "/stat"])
