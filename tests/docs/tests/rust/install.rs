@@ -28,3 +28,14 @@ fn only_network_stores_bring_rustls() {
     assert!(!has_tls("ratelimit-tower", "--features shared"));
     assert!(has_tls("ratelimit-any", "--no-default-features --features redis"));
 }
+
+#[test]
+fn the_migration_guide_adds_the_unpublished_crates_from_git() {
+    let guide = include_str!("../../../../docs/guides/migrating-rust.md");
+    let commands: Vec<_> =
+        guide.lines().filter(|line| line.starts_with("cargo add ") && line.contains("ratelimit-")).collect();
+    assert!(!commands.is_empty());
+    for command in commands {
+        assert!(command.contains("--git URL"), "{command}");
+    }
+}
