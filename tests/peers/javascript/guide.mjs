@@ -14,8 +14,12 @@ let files = 0;
 export const sectionFor = (library) => readManual("docs/guides/migrating-javascript.md", `Coming from ${library}`);
 
 /** Runs a library's example of a stage, with each key of `edits` replaced by its value. Returns the value of `name`. */
-export async function runExample(library, stage, edits, name) {
-  const section = sectionFor(library);
+export function runExample(library, stage, edits, name) {
+  return runSection(sectionFor(library), stage, edits, name);
+}
+
+/** Does the same for a section of any page. */
+export async function runSection(section, stage, edits, name) {
   let [code] = section.blocks(LANGUAGES[stage]);
   for (const [old, replacement] of Object.entries(edits)) {
     if (!code.includes(old)) throw new Error(`${section.name}: the example has no ${old}`);

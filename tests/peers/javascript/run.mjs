@@ -1,4 +1,4 @@
-// Compares the middleware with the libraries that it replaces, on generated applications.
+// Compares this package with the libraries that it replaces: on generated applications, and on the guide's ports and rows.
 import { cpSync, existsSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -36,20 +36,25 @@ function installPackage() {
 
 const options = { seeds: { type: "string" }, first: { type: "string", default: "0" } };
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
-const names = positionals.length > 0 ? positionals : Object.keys(PEERS);
-for (const name of names) {
-  if (!Object.hasOwn(PEERS, name)) exit(`PEER is "${name}", must be one of ${Object.keys(PEERS).join(", ")}`);
-}
 const first = integer("first", values.first, 0);
 const seeds = values.seeds === undefined ? undefined : integer("seeds", values.seeds, 1);
 
 installPackage();
 const { compare, scenarioOf, shrink } = await import("./compare.mjs");
 const { comparePort, PORTS } = await import("./ports.mjs");
+const { compareRow } = await import("./rows/compare.mjs");
+const { ROWS } = await import("./rows/table.mjs");
+
+const known = [...Object.keys(PEERS), ...Object.keys(ROWS)];
+const names = positionals.length > 0 ? positionals : known;
+for (const name of names) {
+  if (!known.includes(name)) exit(`PEER is "${name}", must be one of ${known.join(", ")}`);
+}
+const namesIn = (table) => names.filter((name) => Object.hasOwn(table, name));
 
 let passed = 0;
 let failed = 0;
-for (const name of names) {
+for (const name of namesIn(PEERS)) {
   const [file, defaultSeeds] = PEERS[name];
   const peer = await import(file);
   const count = seeds ?? defaultSeeds;
@@ -74,16 +79,23 @@ for (const name of names) {
   passed += count - differing;
   failed += differing;
 }
-for (const name of names) {
-  let agreeing = 0;
-  for (const port of PORTS[name]) {
-    const difference = await comparePort(port);
-    if (difference === undefined) agreeing += 1;
-    else console.log(`FAILED ${name}, ${port.name}: ${difference}`);
+
+async function compareTable(table, compareEntry, noun) {
+  for (const name of namesIn(table)) {
+    let agreeing = 0;
+    for (const entry of table[name]) {
+      const difference = await compareEntry(entry);
+      if (difference === undefined) agreeing += 1;
+      else console.log(`FAILED ${name}, ${entry.name}: ${difference}`);
+    }
+    console.log(`${name}: ${agreeing} of ${table[name].length} ${noun} of the guide agree`);
+    passed += agreeing;
+    failed += table[name].length - agreeing;
   }
-  console.log(`${name}: ${agreeing} of ${PORTS[name].length} ports of the guide agree`);
-  passed += agreeing;
-  failed += PORTS[name].length - agreeing;
 }
+
+await compareTable(PORTS, comparePort, "ports");
+// The rows come last, because they replace the clock that compare.mjs has set.
+await compareTable(ROWS, compareRow, "rows");
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = failed > 0 ? 1 : 0;

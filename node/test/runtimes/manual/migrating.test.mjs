@@ -249,7 +249,7 @@ test("the table for p-queue", async () => {
   await assert.rejects(aborted, { name: "AbortError" });
   assert.deepEqual([started, await pending()], [5, 5]);
   finish();
-  await evaluate(`${queueRow("queue.onIdle")}(calls)`, { calls });
+  await Promise.all(calls);
   assert.deepEqual([started, await pending()], [6, 0]);
 });
 
