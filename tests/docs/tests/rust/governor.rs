@@ -75,6 +75,29 @@ fn policy_strings_decide_as_their_quotas_do() {
     }
 }
 
+/// Returns the policy in the guide's row for a configuration of actix-governor.
+fn actix_policy(configuration: &str) -> Policy {
+    let guide = include_str!("../../../../docs/guides/migrating-rust.md");
+    let (_, section) = guide.split_once("## Coming from actix-governor").unwrap();
+    let code = format!("`{configuration}`");
+    let row = section.lines().find(|line| line.starts_with('|') && line.contains(&code)).unwrap();
+    row.rsplit('`').nth(1).unwrap().parse().unwrap()
+}
+
+/// actix-governor is under the GPL, so it is not a dependency. These are the quotas that its version 0.10 builds.
+#[test]
+fn the_rows_for_actix_governor_decide_as_its_quotas_do() {
+    for (configuration, quota) in [
+        ("GovernorConfig::default()", every(Duration::from_millis(500), 8)),
+        ("per_second(10)", every(Duration::from_secs(10), 8)),
+        ("seconds_per_request(10)", every(Duration::from_secs(10), 8)),
+        ("per_millisecond(50).burst_size(20)", every(Duration::from_millis(50), 20)),
+        ("requests_per_second(10)", every(Duration::from_millis(100), 8)),
+    ] {
+        compare(quota, actix_policy(configuration), 0);
+    }
+}
+
 #[test]
 fn computed_periods_decide_as_their_quotas_do() {
     let mut random = 0;
