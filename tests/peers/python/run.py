@@ -1,4 +1,4 @@
-"""Compares generated applications under other rate limiters with their translations by the migration guide."""
+"""Compares applications and calls under other rate limiters with their translations by the migration guide."""
 
 import argparse
 import gc
@@ -7,6 +7,7 @@ import logging
 import sys
 from concurrent.futures import ProcessPoolExecutor
 
+import bursts
 import generate
 import porting
 from compare import compare, shrink
@@ -18,6 +19,8 @@ PEERS = {
     "django-ratelimit": ("django_sites", generate.for_django_ratelimit),
 }
 PORTS = {"flask-limiter": "flask_ports", "slowapi": "fastapi_ports", "django-ratelimit": "django_ports"}
+ROW_PEERS = ["rest-framework", "limits", "pyrate-limiter"]
+"""The libraries in rows.py, which have no generated applications."""
 BATCH = 10
 """The seeds per process. The frameworks' caches keep earlier applications alive, which slows later ones down."""
 MAX_SHRUNK = 3
@@ -63,25 +66,35 @@ def run_ports(peer: str) -> tuple[int, int]:
     return len(applications), porting.count_failures(peer, applications)
 
 
+def run_rows(peer: str) -> tuple[int, int]:
+    """Returns the numbers of the guide's rows for a peer, and of those that fail."""
+    logging.disable()
+    rows = importlib.import_module("rows").ROWS[peer]
+    return len(rows), bursts.count_failures(peer, rows)
+
+
 def main() -> int:
+    known = [*PEERS, *ROW_PEERS]
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("peers", nargs="*", metavar="PEER", help=f"{', '.join(PEERS)} (default: all)")
+    parser.add_argument("peers", nargs="*", metavar="PEER", help=f"{', '.join(known)} (default: all)")
     parser.add_argument("--seeds", type=int, default=50, metavar="N", help="seeds per peer (default: %(default)s)")
     parser.add_argument("--first", type=int, default=0, metavar="N", help="the first seed (default: %(default)s)")
     arguments = parser.parse_args()
-    peers = arguments.peers or list(PEERS)
+    peers = arguments.peers or known
     for peer in peers:
-        if peer not in PEERS:
-            parser.error(f"PEER is {peer!r}, must be one of {', '.join(PEERS)}")
+        if peer not in known:
+            parser.error(f"PEER is {peer!r}, must be one of {', '.join(known)}")
     if arguments.seeds < 1:
         parser.error(f"--seeds is {arguments.seeds}, must be at least 1")
 
     seeds = range(arguments.first, arguments.first + arguments.seeds)
-    total = len(peers) * len(seeds)
-    failed = sum(count_failures(peer, seeds) for peer in peers)
+    generated = [peer for peer in peers if peer in PEERS]
+    total = len(generated) * len(seeds)
+    failed = sum(count_failures(peer, seeds) for peer in generated)
     for peer in peers:
+        run = run_ports if peer in PORTS else run_rows
         with ProcessPoolExecutor(1) as process:
-            count, failures = process.submit(run_ports, peer).result()
+            count, failures = process.submit(run, peer).result()
         total += count
         failed += failures
     print(f"{total - failed} passed, {failed} failed")
