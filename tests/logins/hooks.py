@@ -131,3 +131,9 @@ REFUNDING = {
     "express-form": Hook(programs.express, "/refund1/auth/form"),
     "express-success-hook": Hook(programs.express, "/middleware/auth/redirect"),
 }
+
+TWO_LIMITS = {
+    "fastapi": Hook(programs.asgi, "/two_limits/auth/api"),
+    "express": Hook(programs.express, "/two-limits/auth/api"),
+    "express4": Hook(programs.express, "/two-limits4/auth/api"),
+}

@@ -85,7 +85,21 @@ def asgi(directory: Path) -> Command:
     modules["middleware"] = middleware
     for index, rule in enumerate(inline("Refund only successful logins", "refund_if=")):
         modules[f"refund{index}"] = changed(middleware, {'name="login"': f'name="login", {rule}'})
+    modules["two_limits"] = python_two_limits(modules["refund0"])
     return python_server(directory, "asgi.py", modules)
+
+
+def python_two_limits(refunding: str) -> str:
+    """Restricts the limit with a refund to the login, and adds a limit for the router's other paths."""
+    route_path = block("../languages/python-web.md", "Skip requests by path", "python")
+    is_login = 'route_path(request) == "/auth/api"'
+    others = f'others = limits.limit("sliding 30/10m", name="auth", skip=lambda request: {is_login})'
+    replacements = {
+        'name="login"': f'name="login", skip=lambda request: not {is_login}',
+        "app.include_router": f"{others}\napp.include_router",
+        "attempts.fastapi()": "attempts.fastapi(), others.fastapi()",
+    }
+    return route_path + changed(refunding, replacements)
 
 
 def wsgi(directory: Path) -> Command:
@@ -164,7 +178,20 @@ def express(directory: Path) -> Command:
     }
     for index, rule in enumerate(inline("Refund only successful logins", "refundIf:")):
         modules[f"refund{index}"] = changed(modules["middleware"], {'name: "login"': f'name: "login", {rule}'})
+    modules["two-limits"] = js_two_limits(modules["refund0"])
+    modules["two-limits4"] = changed(modules["two-limits"], {'from "express"': 'from "express4"'})
     return node_server(directory, modules)
+
+
+def js_two_limits(refunding: str) -> str:
+    """Restricts the limit with a refund to the login, and adds a limit for the router's other paths."""
+    only_login = '{ ...options, skip: ({ path }) => path !== "/api" }'
+    other_paths = '{ ...storage, key: clientIp, name: "auth", skip: ({ path }) => path === "/api" }'
+    replacements = {
+        '"sliding 30/10m", options': f'"sliding 30/10m", {only_login}',
+        '"/auth", attempts,': f'"/auth", attempts, rateLimit("sliding 30/10m", {other_paths}),',
+    }
+    return changed(refunding, replacements)
 
 
 def fastify(directory: Path) -> Command:

@@ -3,8 +3,9 @@
 import subprocess
 from dataclasses import replace
 
+import pytest
 from guides import block, changed
-from hooks import EVERY_ATTEMPT, REFUNDING, TWO_CALLS
+from hooks import EVERY_ATTEMPT, REFUNDING, TWO_CALLS, TWO_LIMITS
 from passwords import RIGHT, WRONG
 from programs import NAME_IN_OUTAGE
 from tools import TARGET
@@ -75,3 +76,35 @@ def test_middleware_with_a_refund_counts_30_failures(user, compared):
     user.repeat(35, WRONG)
     assert user.log_in(RIGHT) == DENIED
     assert compared.count(WRONG) == 30
+
+
+def mails_sent(user, count):
+    sent = 0
+    for _ in range(count):
+        user.send(user.hook.path.replace("/api", "/mail"), ({}, ""))
+        sent += "sent" in user.last_text
+    return sent
+
+
+@each_of(TWO_LIMITS)
+def test_two_limits_on_a_router_refund_only_the_login(user, compared):
+    assert mails_sent(user, 35) == 30
+    assert user.repeat(32, RIGHT) == [WELCOME] * 32
+    user.repeat(35, WRONG)
+    assert user.log_in(RIGHT) == DENIED
+    assert compared.count(WRONG) == 30
+
+
+@each_of({"express4": TWO_LIMITS["express4"]})
+@pytest.mark.parametrize("spelling", ["//api", "/api/", "/API"])
+def test_another_spelling_of_the_login_meets_one_of_the_two_limits(hook, user, compared, spelling):
+    for _ in range(35):
+        user.send(hook.path.replace("/api", spelling), hook.encode("ada", WRONG))
+    assert len(compared) == 30
+
+
+@each_of(TWO_LIMITS)
+def test_without_redis_both_limits_hold_in_each_of_two_processes(user, outage, compared):
+    assert mails_sent(user, 65) == 60
+    user.repeat(65, WRONG)
+    assert len(compared) == 60

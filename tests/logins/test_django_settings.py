@@ -1,4 +1,7 @@
-"""Django's backend raises a configuration error wherever it could not limit a login. The guide's calls avoid it."""
+"""Django's backend raises a configuration error wherever it could not limit a login. The guide's calls avoid it.
+
+An error of the database does not count as a failed login.
+"""
 
 import os
 import subprocess
@@ -32,7 +35,7 @@ with pytest.raises(ImproperlyConfigured, match="needs a user name"):
     authenticate(HttpRequest(), email="ada@example.com", password="guess")
 """
 
-SIGN_UP = """
+PROJECT = """
 import django, pytest
 from django.conf import settings
 from django.core.management import call_command
@@ -45,13 +48,17 @@ settings.configure(
     SECRET_KEY="test",
 )
 django.setup()
-call_command("migrate", verbosity=0)
 
 from django.contrib.auth import authenticate, get_user, login
 from django.contrib.auth.models import User
+from django.db import OperationalError
 from django.test import Client, RequestFactory
 
 name, password = "ada", "correct horse"
+"""
+
+SIGN_UP = """
+call_command("migrate", verbosity=0)
 user = User.objects.create_user(name, password=password)
 request = RequestFactory().post("/")
 request.session = Client().session
@@ -65,6 +72,17 @@ client = Client()
 CALL_FORCE_LOGIN
 request.session = client.session
 assert get_user(request) == user
+"""
+
+# Until the migration, every query fails.
+OUTAGE = """
+request = RequestFactory().post("/")
+for _ in range(25):
+    with pytest.raises(OperationalError):
+        authenticate(request, username=name, password=password)
+call_command("migrate", verbosity=0)
+user = User.objects.create_user(name, password=password)
+assert authenticate(request, username=name, password=password) == user
 """
 
 
@@ -81,4 +99,8 @@ def test_the_calls_of_the_guide_work_with_the_backend(tmp_path):
     [login], [authenticate] = inline("Django", "login("), inline("Django", "authenticate(")
     [force_login] = inline("Django", "client.force_login(")
     calls = {"CALL_LOGIN": login, "CALL_AUTHENTICATE": authenticate, "CALL_FORCE_LOGIN": force_login}
-    run(changed(SIGN_UP, calls), tmp_path)
+    run(PROJECT + changed(SIGN_UP, calls), tmp_path)
+
+
+def test_retries_during_an_outage_of_the_database_lock_nobody_out(tmp_path):
+    run(PROJECT + OUTAGE, tmp_path)

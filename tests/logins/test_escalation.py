@@ -1,5 +1,7 @@
 """The example of an escalating lockout, on a manual clock."""
 
+from unittest import mock
+
 import pytest
 from passwords import RIGHT, WRONG
 from programs import example
@@ -75,4 +77,13 @@ def test_the_names_of_one_account_share_the_penalty(program, clock):
 
 def test_a_name_that_equals_an_id_does_not_block_that_account(program):
     assert [wait_ms(program, WRONG, "42") for _ in range(5)] == [0] * 5
+    assert wait_ms(program, RIGHT) == 0
+
+
+def test_retries_during_an_outage_of_the_lookup_lock_nobody_out(program):
+    failing = mock.Mock(**{"get.side_effect": ConnectionError})
+    with mock.patch.dict(program, USER_IDS=failing):
+        for _ in range(25):
+            with pytest.raises(ConnectionError):
+                wait_ms(program, RIGHT)
     assert wait_ms(program, RIGHT) == 0

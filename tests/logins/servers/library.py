@@ -1,4 +1,4 @@
-"""Stands in for a library's login routes, which report a wrong password in three ways."""
+"""Stands in for a library's login routes, which report a wrong password in three ways, and for its reset mail."""
 
 from compare import compare
 from fastapi import APIRouter, HTTPException, Request, Response
@@ -25,3 +25,8 @@ def redirect(request: Request, body: dict[str, str]) -> Response:
         return RedirectResponse("/form", 303)
     request.app.state.on_success(request)
     return RedirectResponse("/welcome", 303)
+
+
+@auth_routes.post("/mail")
+def mail() -> str:
+    return "sent"

@@ -18,7 +18,7 @@ import { login, sendDenial, trpcDenial, trpcInvalid } from "./plain.mjs";
 
 const app = express();
 
-for (const name of ["plain", "express4", "lockout", "middleware", "refund0", "refund1"]) {
+for (const name of ["plain", "express4", "lockout", "middleware", "refund0", "refund1", "two-limits", "two-limits4"]) {
   const page = await import(`./${name}.mjs`);
   page.authRoutes?.post("/api", express.json(), async ({ body }, response) => {
     if (await compare(body.password)) response.status(201).send("welcome");
@@ -33,6 +33,7 @@ for (const name of ["plain", "express4", "lockout", "middleware", "refund0", "re
     await page.attempts.refund(request);
     response.redirect("/welcome");
   });
+  page.authRoutes?.post("/mail", (_, response) => response.send("sent"));
   // As a function, so that the page's own Express handles its errors.
   app.use(`/${name}`, (request, response) => page.app(request, response));
 }

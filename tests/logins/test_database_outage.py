@@ -1,0 +1,83 @@
+"""Retries during an outage of the user database lock nobody out, if the login queries before it takes its permit."""
+
+import pytest
+from guides import block, changed
+from passwords import RIGHT, WRONG
+from programs import GUIDE, inline
+from ratelimit import RateLimited
+from ratelimit.testing import clear_limits
+from sqlalchemy import StaticPool, create_engine, text
+from sqlalchemy.exc import InvalidRequestError, OperationalError
+from sqlalchemy.orm import Session
+
+ADDRESS = "192.0.2.1"
+RETRIES = 25
+
+
+@pytest.fixture
+def engine():
+    """A database whose queries fail until `recover`."""
+    engine = create_engine("sqlite://", poolclass=StaticPool)
+    yield engine
+    engine.dispose()
+    clear_limits()
+
+
+def recover(engine):
+    with engine.begin() as connection:
+        connection.execute(
+            text("CREATE TABLE users AS SELECT 'ada' AS name, :password AS password"), {"password": RIGHT}
+        )
+
+
+def guide(engine, *, with_query):
+    """Runs the guide, with a password check in a transaction of the request's session."""
+    titles = ["Limit failed logins", "Queue parallel logins", "Limit an account across addresses"]
+    code = changed(
+        "\n".join(block(GUIDE, title, "python") for title in titles), {"redis://localhost:6379": "memory://"}
+    )
+    if with_query:
+        [query] = inline("Limit failed logins", "SELECT")
+        probe = f"    with Session(engine) as own:\n        own.execute(text({query!r}))\n"
+        code = changed(code, {"-> AllDecisions:\n": f"-> AllDecisions:\n{probe}"})
+    names = {"engine": engine, "Session": Session, "text": text}
+    exec(code, names)
+
+    def is_valid(name, password):
+        with Session(engine) as session, session.begin():
+            return session.scalar(text("SELECT password FROM users WHERE name = :name"), {"name": name}) == password
+
+    names["is_valid"] = is_valid
+    return names
+
+
+@pytest.mark.parametrize("function", ["is_valid_in_turn", "is_valid_for_user"])
+def test_with_the_query_a_user_logs_in_after_the_outage(engine, function):
+    log_in = guide(engine, with_query=True)[function]
+    for _ in range(RETRIES):
+        with pytest.raises(OperationalError):
+            log_in(ADDRESS, "ada", RIGHT)
+    recover(engine)
+    assert log_in(ADDRESS, "ada", RIGHT)
+    assert [log_in(ADDRESS, "ada", WRONG) for _ in range(5)] == [False] * 5
+    with pytest.raises(RateLimited):
+        log_in(ADDRESS, "ada", RIGHT)
+
+
+def test_without_the_query_five_errors_lock_a_user_out(engine):
+    log_in = guide(engine, with_query=False)["is_valid_in_turn"]
+    for _ in range(5):
+        with pytest.raises(OperationalError):
+            log_in(ADDRESS, "ada", RIGHT)
+    recover(engine)
+    with pytest.raises(RateLimited):
+        log_in(ADDRESS, "ada", RIGHT)
+
+
+def test_the_query_needs_its_own_session(engine):
+    recover(engine)
+    [query], [begin] = inline("Limit failed logins", "SELECT"), inline("Limit failed logins", "session.")
+    with Session(engine) as session:
+        session.execute(text(query))
+        with pytest.raises(InvalidRequestError, match="already begun"):
+            eval(begin)
