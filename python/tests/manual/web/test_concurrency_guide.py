@@ -75,3 +75,13 @@ def test_changing_the_lease_doubles_the_capacity(own_redis: Redis) -> None:
     with old.hold("ada"), new.hold("ada") as second_backup:
         assert second_backup.allowed
         assert not second_backup.degraded
+
+
+def test_a_reservation_lasts_until_a_release_reaches_the_store(page: dict[str, Any], own_redis: Redis) -> None:
+    runs = page["runs"]
+    assert runs.reserve("team-7", id="never-queued").allowed
+    assert not runs.reserve("team-7", id="next").allowed
+    assert runs.release("team-7", id="never-queued")
+    assert runs.reserve("team-7", id="next").allowed
+    own_redis.kill()
+    assert not runs.release("team-7", id="next")

@@ -7,6 +7,7 @@ import uuid
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import flask
@@ -20,6 +21,7 @@ from fastapi.testclient import TestClient
 from interfaces import call, django_site, passed
 from recipe_site import Site
 from recipe_site import site as site
+from rest_framework.authentication import BaseAuthentication
 from rest_framework.generics import ListAPIView
 from rest_framework.views import APIView
 from test_recipes import WEB, Page
@@ -51,6 +53,28 @@ def test_websocket_messages(page: Page) -> None:
             socket.send_text("hello")
             replies.append(socket.receive_text())
     assert replies == ["hello", "hello", "slow down"]
+
+
+def test_only_the_throttle_class_sees_the_user_of_a_token(page: Page) -> None:
+    class ByToken(BaseAuthentication):
+        def authenticate(self, request: Any) -> Any:
+            return SimpleNamespace(pk=request.headers["authorization"]), None
+
+    class Reports(APIView):
+        authentication_classes = (ByToken,)
+
+        def get(self, request: Any) -> Any:
+            return HttpResponse()
+
+    def per_user() -> RateLimit:
+        return RateLimit("sliding 2/hour", key=lambda request: str(request.user.pk))
+
+    option = page.source.section("Django REST framework and Ninja").inline("throttle_classes")
+    throttled = eval(f"Reports.as_view({option})", {"Reports": Reports, "contact": per_user()})
+    decorated = page.inline("@limit.django", limit=per_user())(type("Decorated", (Reports,), {})).as_view()
+    with django_site("wsgi", [path("throttled", throttled), path("decorated", decorated)]) as app:
+        for url, served in [("/throttled", [2, 2]), ("/decorated", [2, 0])]:
+            assert [passed(app, url, lines=[("authorization", token)]) for token in (b"ada", b"grace")] == served
 
 
 def test_requests_that_end_before_their_limit(page: Page) -> None:

@@ -10,6 +10,7 @@ from django.http import HttpResponse
 from django.urls import path, reverse
 from fastapi import FastAPI, Request
 from interfaces import call, django_site, passed
+from rest_framework.urlpatterns import format_suffix_patterns
 from serving import serve
 from starlette._utils import get_route_path
 from test_recipes import WEB, Page
@@ -103,6 +104,29 @@ def test_the_function_returns_the_path_that_starlette_routes_by(page: Page) -> N
         for url in ("/", "//login", "/login", "/api", "/api/", "/api-keys", "/api/api", "/api//login"):
             scope = {"type": "http", "path": url, **root}
             assert page["route_path"](Request(scope)) == get_route_path(scope), scope
+
+
+def test_a_line_break_after_the_path_does_not_escape_its_limit(page: Page) -> None:
+    app = FastAPI()
+    limit = RateLimit("sliding 2/hour", skip=lambda request: page["route_path"](request) != "/login")
+    app.add_middleware(RateLimitMiddleware, limit=limit)
+    app.get("/login")(lambda: "")
+    assert passed(app, "/login") == 2
+    # If it were skipped, an older Starlette would run the route, and a newer one would respond with 404.
+    assert call(app, "/login\n").status == 429
+
+
+def test_a_limit_on_a_view_of_flask_covers_a_trailing_slash() -> None:
+    app = flask.Flask("shop")
+    view = RateLimit("sliding 2/hour").flask(lambda: "")
+    app.add_url_rule("/login", "login", view, strict_slashes=False)
+    assert [passed(app, url) for url in ("/login/", "/login")] == [2, 0]
+
+
+def test_a_limit_on_a_view_of_django_covers_a_format_suffix() -> None:
+    view = RateLimit("sliding 2/hour").django(lambda request, **suffix: HttpResponse())
+    with django_site("wsgi", format_suffix_patterns([path("login", view)])) as app:
+        assert [passed(app, url) for url in ("/login.json", "/login")] == [2, 0]
 
 
 SERVICE = """

@@ -1,14 +1,18 @@
 """Concurrency limits in real servers, with clients that disconnect."""
 
+import re
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Any
 
 import pytest
 import redis_server
+from fastapi.testclient import TestClient
 from serving import HERE, PATIENCE_S, Server, serve, until
 
 import ratelimit
+from ratelimit.testing import use_clock
 
 pytestmark = pytest.mark.slow
 
@@ -77,3 +81,18 @@ def test_the_example_limits_streams_by_plan_and_settles_tokens(redis: redis_serv
         quota.charge("acme", 9000)
         assert b'"violated-policies":["tokens"]' in server.ask("/chat", x_api_key="key-of-acme").body
         assert jobs.in_flight("acme") == 0
+
+
+def test_in_the_example_an_error_of_the_model_costs_no_tokens(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LIMITS", "memory://")
+    code = (HERE.parents[3] / "examples/streams/streams.py").read_text("utf-8")
+    failing, count = re.subn("# Call your model here.*", "raise ConnectionError", code)
+    assert count == 1
+    names: dict[str, Any] = {"__name__": "streams"}
+    with use_clock(ratelimit.ManualClock()):
+        exec(failing, names)
+        client = TestClient(names["app"], headers={"x-api-key": "key-of-acme"})
+        for _ in range(11):
+            with pytest.raises(ConnectionError):
+                client.get("/chat")
+        assert (names["quota"].usage("acme")[0].used, names["jobs"].in_flight("acme")) == (0, 0)
