@@ -74,3 +74,27 @@ def test_finding_the_number_of_proxies(recipe: Recipe) -> None:
         limit = RateLimit("sliding 3/minute", key=by_ip(trusted_proxies=json.loads(proxies)))
         call(limit.asgi(PlainTextResponse()), peer="10.0.0.2", lines=[("x-forwarded-for", chain.encode())])
         assert limit.limiter.remaining(key) == 2
+
+
+def with_secret(value: bytes) -> Any:
+    return {"lines": [("x-site-secret", value)]}
+
+
+@paste("Server-side rendering")
+def test_only_the_secret_exempts_a_request(recipe: Recipe, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SITE_SECRET", "open sesame")
+    app = recipe.start()
+    assert passed(app, times=25, **with_secret(b"open sesame")) == 25
+    assert passed(app, times=25) == 20
+    for wrong in (b"", b"open", b"open sesamE", "sésame".encode(), b"\xff"):
+        assert call(app, **with_secret(wrong)).status == 429, wrong
+
+
+@paste("Server-side rendering", "FastAPI")
+def test_the_application_does_not_start_without_a_secret(recipe: Recipe, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SITE_SECRET", "")
+    with pytest.raises(RuntimeError, match="SITE_SECRET"):
+        recipe.start()
+    monkeypatch.delenv("SITE_SECRET")
+    with pytest.raises(RuntimeError, match="SITE_SECRET"):
+        recipe.start()
