@@ -116,6 +116,16 @@ test("strict TypeScript accepts the migration from the Fastify plugin", () => {
   `);
 });
 
+test("strict TypeScript accepts Hono's key for AWS Lambda", () => {
+  const option = readManual("docs/guides/proxies.md", "AWS Lambda").inline("key:");
+  compile("lambda.mts", `import { Hono } from "hono";
+    import { getConnInfo } from "hono/aws-lambda";
+    import { ipKeyGenerator } from "ratelimit-rs/express";
+    import { rateLimit } from "ratelimit-rs/hono";
+    new Hono().use(rateLimit("1/s", { ${option} }));
+  `);
+});
+
 /** Checks the types of a program that uses these frameworks. */
 function compile(name, text) {
   const file = join(folder, name);

@@ -14,6 +14,9 @@ export const RECIPE_PAGES = ["docs/guides/recipes.md", "docs/guides/proxies.md"]
 const REDIS = "redis://127.0.0.1:6379";
 const LIMIT_LINE = /^app\.use\(rateLimit\(.*\n/m;
 
+// The recipe for server-side rendering needs it to start.
+process.env.SITE_SECRET = randomUUID();
+
 /** The sections of these pages, each without its subsections. */
 export const recipeSections = RECIPE_PAGES.flatMap((page) => readManual(page).sections(6));
 

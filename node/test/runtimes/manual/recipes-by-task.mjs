@@ -25,6 +25,7 @@ import {
   withCommon,
   write,
 } from "./recipes.mjs";
+import { PROXIES } from "./recipes-proxies.mjs";
 
 /** Returns the rows of a section's table of frameworks: each the name of a test application, and its code. */
 function rowsOf(title, frameworks) {
@@ -316,40 +317,7 @@ export const PASTED = {
     await limits(app, "/verify/0", 3, ada);
     assert.equal(await next(app, "/verify/0", 0, post({})), 403);
   },
-  async "Declare your proxies"(context, code) {
-    const networks = inline("Declare your proxies", '["10.');
-    seen.peer = "10.0.0.1";
-    for (const program of [code, changed(code, "trustedProxies: 1", `trustedProxies: ${networks}`)]) {
-      const app = await paste(context, program);
-      await limits(app, "/", 100, from("203.0.113.1"));
-      await limits(app, "/", 0, from("192.0.2.1, 203.0.113.1"));
-      await passes(app, "/", 1, from("203.0.113.2"));
-    }
-  },
-  async "Behind Cloudflare"(context, code) {
-    const app = await paste(context, code);
-    const connecting = (address) => header("cf-connecting-ip", address);
-    seen.peer = "173.245.48.1";
-    await limits(app, "/", 100, connecting("203.0.113.9"));
-    seen.peer = "2400:cb00::1";
-    await limits(app, "/", 0, connecting("203.0.113.9"));
-    await passes(app, "/", 1, connecting("203.0.113.8"));
-    seen.peer = "192.0.2.1";
-    await limits(app, "/", 100, connecting("198.51.100.1"));
-    await limits(app, "/", 0, connecting("198.51.100.2"));
-    expectWarnings(/^untrusted_forwarding_field.* add it to trustedProxies/);
-
-    const balanced = await paste(context, changed(code, "= [", '= ["10.0.0.0/8", '));
-    seen.peer = "10.0.0.1";
-    await limits(balanced, "/", 100, connecting("203.0.113.9"));
-    await passes(balanced, "/", 1, connecting("203.0.113.8"));
-  },
-  "Find the number of proxies": whenPasted(async (app) => {
-    const forwarded = "192.0.2.99, 203.0.113.9, 198.51.100.4";
-    assert.deepEqual(JSON.parse((await app.ask("/proxies", from(forwarded))).body), { forwarded });
-    expectWarnings(/^untrusted_forwarding_field/);
-    await limits(app, "/", 4);
-  }),
+  ...PROXIES,
 };
 
 export const ATTACHING = {
