@@ -10,6 +10,7 @@ import { pathToFileURL } from "node:url";
 import { readManual } from "../../support/manual.mjs";
 import { programOf } from "../../support/pages.mjs";
 import { startRedis } from "../../support/redis.mjs";
+import { startProxy } from "../../support/redis-proxy.mjs";
 import { served } from "../../support/servers.mjs";
 import { addLongDeadlines } from "../../support/time.mjs";
 
@@ -17,15 +18,16 @@ const folder = join(import.meta.dirname, "../node_modules/.concurrency-guide");
 mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Runs a section with a Redis of its own. Returns that server and the section's variables of these names. */
+/** Runs a section with a Redis of its own. Returns that server, its proxy and the section's variables of these names. */
 async function load(context, title, names) {
   const redis = await startRedis();
   context.after(() => redis.server.kill("SIGKILL"));
+  const proxy = await startProxy(context, redis.url);
   const section = readManual("docs/guides/concurrency.md", title);
-  const program = addLongDeadlines(programOf(section.blocks())).replaceAll("redis://127.0.0.1:6379", redis.url);
+  const program = addLongDeadlines(programOf(section.blocks())).replaceAll("redis://127.0.0.1:6379", proxy.url);
   const file = join(folder, `${new URL(redis.url).port}.mjs`);
   writeFileSync(file, `${program}\nexport { ${names} };`);
-  return { redis, ...(await import(pathToFileURL(file))) };
+  return { redis, proxy, ...(await import(pathToFileURL(file))) };
 }
 
 /** Sends each request once the previous one has its headers, and returns the statuses. No stream ends before that. */
@@ -64,6 +66,28 @@ test("an open stream still counts after an upgrade", async (context) => {
   const server = await served(context, createServer(app));
   const paths = [1, 1, 2, 2].map((plan) => `/plan?plan=${plan}`);
   assert.deepEqual(await overlapping(server, model, paths), [200, 429, 200, 429]);
+});
+
+test("a reservation whose job was never queued locks the team out until it is released", async (context) => {
+  const { runs } = await load(context, "Hand a place to another process", "runs");
+  assert.equal((await runs.reserve("team-7", { id: "not queued" })).allowed, true);
+  assert.equal((await runs.reserve("team-7", { id: "next" })).allowed, false);
+  assert.equal(await runs.release("team-7", { id: "not queued" }), true);
+  assert.equal((await runs.reserve("team-7", { id: "next" })).allowed, true);
+});
+
+test("a reservation's release fails while Redis is down, and works afterwards", async (context) => {
+  const { proxy, runs } = await load(context, "Hand a place to another process", "runs");
+  assert.equal((await runs.reserve("team-7", { id: "not queued" })).allowed, true);
+  proxy.commandsToLose = Infinity;
+  assert.equal(await runs.release("team-7", { id: "not queued" }), false);
+
+  proxy.commandsToLose = 0;
+  await runs.ready(60_000);
+  assert.equal(await runs.inFlight("team-7"), 1);
+  assert.equal((await runs.reserve("team-7", { id: "next" })).allowed, false);
+  assert.equal(await runs.release("team-7", { id: "not queued" }), true);
+  assert.equal((await runs.reserve("team-7", { id: "next" })).allowed, true);
 });
 
 test("no migration starts while Redis is down", async (context) => {

@@ -6,17 +6,17 @@ import { changed, readManual } from "../../support/manual.mjs";
 import { configured, recipeOf } from "./pasted-recipes.mjs";
 import { load, WEB } from "./recipes.mjs";
 
-const TITLE = "WebSockets in Express and Koa";
-const BANNED = "203.0.113.9";
-const OTHER = "203.0.113.10";
-const OPENED = 101;
+export const TITLE = "WebSockets in Express and Koa";
+export const BANNED = "203.0.113.9";
+export const OTHER = "203.0.113.10";
+export const OPENED = 101;
 const APPLICATIONS = {
   express: 'import express from "express";\nconst app = express();',
   koa: 'import Koa from "koa";\nconst app = new Koa();',
 };
 
 /** Serves the ban and `code` behind a proxy on this host. */
-async function start(context, framework, code) {
+export async function start(context, framework, code, names = "") {
   const ban = changed(configured(recipeOf("Ban a client")), "10.0.0.0/8", "127.0.0.1");
   const program = [
     `import { rateLimit } from "ratelimit-rs/${framework}";`,
@@ -24,16 +24,16 @@ async function start(context, framework, code) {
     ban.replace("ratelimit-rs/express", `ratelimit-rs/${framework}`),
     changed(code, "8000", '0, "127.0.0.1"'),
   ];
-  const { server, banned } = await load(program.join("\n"), "server, banned");
+  const { server, ...others } = await load(program.join("\n"), `server, banned, ${names}`);
   context.after(() => server.close());
   if (!server.listening) await once(server, "listening");
-  return { port: server.address().port, banned };
+  return { port: server.address().port, server, ...others };
 }
 
 /** Returns the status of a client's handshake. */
-function connect({ port }, client) {
+export function connect({ port }, client, path = "/") {
   return new Promise((resolve, reject) => {
-    const socket = new WebSocket(`ws://127.0.0.1:${port}`, { headers: { "x-forwarded-for": client } });
+    const socket = new WebSocket(`ws://127.0.0.1:${port}${path}`, { headers: { "x-forwarded-for": client } });
     const finish = (status) => {
       resolve(status);
       socket.terminate();
@@ -48,7 +48,7 @@ const connect20 = (app, client) => Promise.all(Array.from({ length: 20 }, () => 
 
 export const WEBSOCKETS = {
   async [TITLE](context) {
-    const code = readManual(WEB, TITLE).block();
+    const code = readManual(WEB, TITLE).block("WebSocketServer");
     const { mock: logged } = context.mock.method(console, "error", () => {});
     for (const framework of Object.keys(APPLICATIONS)) {
       const unguarded = await start(context, framework, changed(code, "server, verifyClient", "server"));

@@ -18,7 +18,10 @@ import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
 import { RECIPE_PAGES, SITE_LIMIT, configured, inline, paste, recipeOf, recipeSections, sectionOf } from "./pasted-recipes.mjs";
 import "./recipes-ban.mjs";
 import { ATTACHING, PASTED } from "./recipes-by-task.mjs";
+import "./recipes-disconnects.mjs";
+import "./recipes-handler-errors.mjs";
 import "./recipes-in-outage.mjs";
+import "./recipes-socket-io.mjs";
 import { WEBSOCKETS } from "./recipes-websockets.mjs";
 import {
   WEB, adapted, codeOf, files, folder, from, header, limits, load, modules, next, onApp, passes, redis,

@@ -1,0 +1,79 @@
+// Checks that the page's handshake for Socket.IO enforces the recipe "Ban a client", and survives failures.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createConnection } from "node:net";
+import { test } from "node:test";
+import { changed, readManual } from "../../support/manual.mjs";
+import { ask } from "../../support/servers.mjs";
+import { from, WEB } from "./recipes.mjs";
+import { BANNED, connect, OPENED, OTHER, start, TITLE } from "./recipes-websockets.mjs";
+
+const SOCKET_IO_UPGRADE = "/socket.io/?EIO=4&transport=websocket";
+const SOCKET_IO_POLLING = "/socket.io/?EIO=4&transport=polling";
+const ACCEPTED = [OPENED, 200];
+const REJECTED = [400, 403];
+
+/** Serves the block for `ws`, with Socket.IO in place of its `WebSocketServer`. */
+async function startSocketIo(context, framework) {
+  const section = readManual(WEB, TITLE);
+  const withoutWs = changed(section.block("WebSocketServer"), /.*WebSocketServer.*/g, "");
+  const app = await start(context, framework, withoutWs + section.block("socket.io"), "io");
+  context.after(() => app.io.close());
+  return app;
+}
+
+/** Returns the statuses of a client's handshakes over a WebSocket and over long polling. */
+async function connectToSocketIo(app, client) {
+  const upgrade = await connect(app, client, SOCKET_IO_UPGRADE);
+  const polling = await ask(app.port, SOCKET_IO_POLLING, from(client));
+  return [upgrade, polling.status];
+}
+
+for (const framework of ["express", "koa"]) {
+  test(`Socket.IO on ${framework} rejects a banned client`, async (context) => {
+    const app = await startSocketIo(context, framework);
+    assert.deepEqual(await connectToSocketIo(app, BANNED), REJECTED);
+    assert.deepEqual(await connectToSocketIo(app, `${OTHER}, ${BANNED}`), REJECTED);
+    assert.deepEqual(await connectToSocketIo(app, OTHER), ACCEPTED);
+  });
+}
+
+test("Socket.IO rejects a client whose check fails", async (context) => {
+  const app = await startSocketIo(context, "express");
+  const { mock: logged } = context.mock.method(console, "error", () => {});
+  const error = new Error("the check failed");
+  const { mock } = context.mock.method(app.banned, "check", () => Promise.reject(error));
+  assert.deepEqual(await connectToSocketIo(app, OTHER), REJECTED);
+  assert.deepEqual(logged.calls.at(-1).arguments, [error]);
+  mock.restore();
+  assert.deepEqual(await connectToSocketIo(app, OTHER), ACCEPTED);
+});
+
+// An error that the example left uncaught would fail this test.
+test("Socket.IO survives a connection reset during the check", async (context) => {
+  const app = await startSocketIo(context, "express");
+  for (const allowed of [true, false]) {
+    let finishCheck;
+    const check = () => new Promise((resolve) => (finishCheck = resolve));
+    const { mock } = context.mock.method(app.banned, "check", check);
+    const client = createConnection(app.port, "127.0.0.1");
+    const lines = [
+      `GET ${SOCKET_IO_UPGRADE} HTTP/1.1`,
+      "Host: localhost",
+      "Connection: Upgrade",
+      "Upgrade: websocket",
+      "Sec-WebSocket-Version: 13",
+      `Sec-WebSocket-Key: ${btoa("sixteen letters!")}`,
+      `X-Forwarded-For: ${OTHER}`,
+    ];
+    client.write(`${lines.join("\r\n")}\r\n\r\n`);
+    const [, socket] = await once(app.server, "upgrade");
+    client.resetAndDestroy();
+    // Not `once`, which would add the listener for errors that the example must add.
+    const hadError = await new Promise((resolve) => socket.on("close", resolve));
+    assert.equal(hadError, true);
+    finishCheck({ allowed });
+    mock.restore();
+    assert.deepEqual(await connectToSocketIo(app, OTHER), ACCEPTED);
+  }
+});
