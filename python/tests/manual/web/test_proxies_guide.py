@@ -4,6 +4,8 @@ import json
 from typing import Any
 
 import pytest
+import serverless_wsgi
+import werkzeug
 from fastapi.responses import PlainTextResponse
 from interfaces import call, passed
 from pasted_recipes import PAGES, Recipe, paste, untested, via_proxy
@@ -98,3 +100,23 @@ def test_the_application_does_not_start_without_a_secret(recipe: Recipe, monkeyp
     monkeypatch.delenv("SITE_SECRET")
     with pytest.raises(RuntimeError, match="SITE_SECRET"):
         recipe.start()
+
+
+def lambda_event(version: str, source_ip: str, forged: str) -> dict[str, Any]:
+    """Returns the event of a REST API (1.0) or a function URL (2.0), with only the fields that an adapter reads."""
+    headers = {"host": "shop.example", "x-forwarded-for": f"{forged}, {source_ip}"}
+    event = {"version": version, "headers": headers, "body": None, "isBase64Encoded": False}
+    if version == "1.0":
+        return event | {"httpMethod": "GET", "path": "/", "requestContext": {"identity": {"sourceIp": source_ip}}}
+    return event | {"rawPath": "/", "requestContext": {"http": {"method": "GET", "sourceIp": source_ip}}}
+
+
+@pytest.mark.parametrize("version", ["1.0", "2.0"])
+def test_with_serverless_wsgi_the_default_key_is_the_clients_network(version: str) -> None:
+    app = RateLimit("sliding 5/hour").wsgi(werkzeug.Response())
+
+    def status(source_ip: str, forged: str) -> Any:
+        return serverless_wsgi.handle_request(app, lambda_event(version, source_ip, forged), None)["statusCode"]
+
+    assert [status(f"2001:db8:1:2::{host}", f"192.0.2.{host}") for host in range(1, 8)] == [200] * 5 + [429] * 2
+    assert status("2001:db8:1:3::1", "192.0.2.1") == 200
