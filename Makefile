@@ -141,7 +141,7 @@ test-javascript-stores: ## The npm package with the Redis, PostgreSQL and cluste
 test-javascript-package: ## The npm package as installed and bundled, its CLI, and the examples in the manual
 test-javascript-manual: ## The manual's examples with JavaScript middleware and edge workers
 test-web: ## The same fixed and generated requests against the Rust, Python and JavaScript middleware
-test-peers-python: ## Generated applications with our middleware, and with Flask-Limiter, slowapi and django-ratelimit
+test-peers-python: ## Generated applications with our middleware, and with Flask-Limiter, slowapi and django-ratelimit; and the migration guide's rows
 test-peers-javascript: ## The same with express-rate-limit, @fastify/rate-limit and @nestjs/throttler
 test-command: ## The CLI's released flags, the console examples in the manual, and the compiler's advice on keys
 test-model: ## The Python reference model that generates the test vectors

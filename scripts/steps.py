@@ -184,7 +184,7 @@ REST = {
         "build-wheel build-venv-all build-npm build-examples",
     ),
     "test-peers-python": Step('"$BIN/python" tests/peers/python/run.py $ARGS', "build-wheel build-venv-all"),
-    "test-peers-javascript": Step("node tests/peers/javascript/run.mjs $ARGS", "build-npm build-peers"),
+    "test-peers-javascript": Step("node tests/peers/javascript/run.mjs $ARGS", "build-npm build-peers", "redis-server"),
     "test-python-types": Step(
         """cd python/tests
         "$BIN/stubtest" --concise --allowlist stubtest.txt --mypy-config-file ../pyproject.toml ratelimit
