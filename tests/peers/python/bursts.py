@@ -1,5 +1,6 @@
 """Sends the same bursts of calls to a library and to its port, on a manual clock, and compares the allowed calls."""
 
+import traceback
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import NamedTuple
@@ -60,7 +61,10 @@ def count_failures(peer: str, rows: list[Row]) -> int:
     """Prints the failures, and returns their number."""
     failed = 0
     for row in rows:
-        difference = compare(row)
+        try:
+            difference = compare(row)
+        except Exception:
+            difference = traceback.format_exc()
         if difference is not None:
             failed += 1
             print(f"FAILED {peer}, {row.name}: {difference}", flush=True)

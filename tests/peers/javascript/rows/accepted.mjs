@@ -24,5 +24,5 @@ export const evenGaps = difference(
 );
 
 export const smoothRefill = difference(
-  "Looser by less than one refill: a bucket here refills one permit at a time, and Upstash's once an interval.",
+  "Looser by less than one refill: as the guide says, we refill one permit at a time, and Upstash once an interval.",
 );

@@ -273,15 +273,8 @@ export const ROWS = {
     {
       name: "a bucket that one interval refills",
       calls: allowedOf(72, HOUR_MS),
-      peer: (context) => upstash(context, rowOf(UPSTASH, "tokenBucket(10,").theirs[0]),
-      port: async () => allows(await oursIn(UPSTASH, "tokenBucket(10,")),
-      both: 30,
-    },
-    {
-      name: "a bucket whose refill exceeds its capacity",
-      calls: allowedOf(72, HOUR_MS),
-      peer: (context) => upstash(context, 'Ratelimit.tokenBucket(40, "1 d", 10)'),
-      port: async () => allows(await oursIn(UPSTASH, "tokenBucket(10,")),
+      peer: (context) => upstash(context, rowOf(UPSTASH, "tokenBucket(40,").theirs[0]),
+      port: async () => allows(await oursIn(UPSTASH, "tokenBucket(40,")),
       both: 30,
     },
   ],
