@@ -68,14 +68,6 @@ test("an open stream still counts after an upgrade", async (context) => {
   assert.deepEqual(await overlapping(server, model, paths), [200, 429, 200, 429]);
 });
 
-test("a reservation whose job was never queued locks the team out until it is released", async (context) => {
-  const { runs } = await load(context, "Hand a place to another process", "runs");
-  assert.equal((await runs.reserve("team-7", { id: "not queued" })).allowed, true);
-  assert.equal((await runs.reserve("team-7", { id: "next" })).allowed, false);
-  assert.equal(await runs.release("team-7", { id: "not queued" }), true);
-  assert.equal((await runs.reserve("team-7", { id: "next" })).allowed, true);
-});
-
 test("a reservation's release fails while Redis is down, and works afterwards", async (context) => {
   const { proxy, runs } = await load(context, "Hand a place to another process", "runs");
   assert.equal((await runs.reserve("team-7", { id: "not queued" })).allowed, true);

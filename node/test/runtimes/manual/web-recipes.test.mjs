@@ -214,7 +214,7 @@ for (const { section, check } of checks.values()) {
 const withCode = recipeSections.filter((section) => section.hasBlocks()).map(({ heading }) => heading);
 for (const title of new Set([...withCode, ...Object.keys(PASTED)])) {
   test(`the recipe "${title}" works when pasted alone`, async (context) => {
-    assert.ok(title in PASTED, "add this recipe to PASTED in recipes-by-task.mjs");
+    assert.ok(title in PASTED, "add this recipe to recipes-by-task.mjs or recipes-proxies.mjs");
     assert.ok(sectionOf(title).hasTabs(), "the Python block must come directly before it");
     const clock = new ManualClock(0);
     context.after(setClock(clock));
