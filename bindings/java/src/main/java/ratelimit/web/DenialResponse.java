@@ -7,17 +7,8 @@ import jakarta.servlet.http.HttpServletResponseWrapper;
 final class DenialResponse extends HttpServletResponseWrapper {
     static final String RETRY_AFTER = "retry-after";
 
-    private final Exchange exchange;
-
-    DenialResponse(HttpServletResponse response, Exchange exchange) {
+    DenialResponse(HttpServletResponse response) {
         super(response);
-        this.exchange = exchange;
-    }
-
-    @Override
-    public void reset() {
-        super.reset();
-        exchange.restoreRetryAfter(this);
     }
 
     @Override
