@@ -5,7 +5,9 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
+import { NextResponse } from "next/server.js";
 import { readManual } from "../support/manual.mjs";
+import { testNextCookies } from "../support/next-cookies.mjs";
 import { freePort } from "../support/ports.mjs";
 import { startServer, until } from "../support/programs.mjs";
 import { testSecondResponses } from "../support/second-response.mjs";
@@ -97,6 +99,7 @@ test("Nest", async (context) => {
 });
 
 testSecondResponses((name) => import(name));
+testNextCookies(NextResponse);
 
 const NEXT_FILES = {
   "package.json": '{ "private": true }',
@@ -106,9 +109,20 @@ const NEXT_FILES = {
     outputFileTracing: false,
     webpack: (config) => ({ ...config, cache: false, optimization: { ...config.optimization, minimize: false } }),
   };`,
-  "middleware.js": `import { rateLimit } from "ratelimit-rs/next";
-    export const config = { matcher: "/202" };
-    export const middleware = rateLimit("sliding 1/day", { key: () => "ada" })();`,
+  "middleware.js": `import { NextResponse } from "next/server";
+    import { rateLimit } from "ratelimit-rs/next";
+    export const config = { matcher: ["/202", "/cookies"] };
+    const limited = rateLimit("sliding 1/day", { key: ({ url }) => url })(({ nextUrl }) => {
+      if (nextUrl.pathname !== "/cookies") return;
+      const response = new NextResponse("hello");
+      response.cookies.set("notice", "50% off").set("session", "", { maxAge: 0 });
+      return response;
+    });
+    export async function middleware(request) {
+      const response = await limited(request);
+      if (request.nextUrl.searchParams.has("outer")) response.cookies.set("locale", "de");
+      return response;
+    }`,
   "app/[status]/route.js": `import { rateLimit } from "ratelimit-rs/next";
     export const dynamic = "force-dynamic";
     const limited = rateLimit({ ...${JSON.stringify(LOGIN)}, key: () => "ada" });
@@ -130,5 +144,14 @@ test("Next", async (context) => {
   const app = { ask: (path) => ask(port, path) };
   await until(() => app.ask("/not/found").catch(() => null), Boolean);
   assert.deepEqual(await statuses(app, "/202", 2), [202, 429]);
+  const cookies = ["notice=50%25%20off; Path=/", "session=; Path=/; Max-Age=0"];
+  for (const [path, expected] of [
+    ["/cookies", cookies],
+    ["/cookies?outer", [...cookies, "locale=de; Path=/"]],
+  ]) {
+    const { headers } = await app.ask(path);
+    assert.deepEqual(headers["set-cookie"], expected, path);
+    assert.ok(headers.ratelimit, path);
+  }
   await checkLogin(app);
 });

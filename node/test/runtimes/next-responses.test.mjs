@@ -5,11 +5,14 @@ import { NextResponse } from "next/server.js";
 import { Limiter } from "ratelimit-rs";
 import { rateLimit as onFetch } from "ratelimit-rs/fetch";
 import { rateLimit as onNext } from "ratelimit-rs/next";
+import { testNextCookies } from "../support/next-cookies.mjs";
 
 const [HARD, SOFT] = ["sliding 3/day", "sliding 1/day"];
 const key = () => "ada";
 const login = { key, name: "login", refundIf: (status) => status === 200 };
 const request = () => new Request("http://site/");
+
+testNextCookies(NextResponse);
 
 test("Next: the copy of a NextResponse still has its cookies", async () => {
   const own = NextResponse.next();

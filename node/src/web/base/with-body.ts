@@ -1,11 +1,58 @@
 type ResponseClass = typeof Response & { readonly rewrite?: unknown };
 
+interface Cookie {
+  readonly name: string;
+}
+
+/** The `cookies` of a `NextResponse`. Each `set` rewrites all `Set-Cookie` headers from the objects in `getAll`. */
+interface CookieJar {
+  getAll(): Cookie[];
+  set(name: string, value: string): unknown;
+}
+
 /** Returns a response with the status and a copy of the headers of `response`, and this body. */
 export function withBody(response: Response, body: ReadableStream | null): Response {
   const Next = nextClassOf(response);
   if (Next === undefined) return new Response(body, response);
   // The class stays, for the code that wraps ours. Only Next's constructor runs: a subclass's may take other arguments.
-  return Reflect.construct(Next, [body, response], response.constructor);
+  const construct = (init: ResponseInit): Response => Reflect.construct(Next, [body, init], response.constructor);
+  if (!response.headers.has("set-cookie")) return construct(response);
+  let copy: Response;
+  try {
+    copy = construct(response);
+  } catch {
+    // Next decodes a cookie's value twice, which throws for "50% off".
+    copy = construct({ status: response.status, statusText: response.statusText });
+  }
+  // Next's own getter, because a subclass's may need what its constructor sets.
+  copyCookies(Reflect.get(Next.prototype, "cookies", response), Reflect.get(Next.prototype, "cookies", copy));
+  copyHeaders(response.headers, copy.headers);
+  return copy;
+}
+
+/**
+ * Undoes what Next's constructor changes as it parses cookies, such as the loss of `Max-Age=0`. It edits Next's
+ * objects, because `set(cookie)` would widen a cookie without a path to `/`, and shift `Expires`.
+ */
+function copyCookies(from: CookieJar, to: CookieJar): void {
+  for (const cookie of from.getAll()) {
+    const find = () => to.getAll().find(({ name }) => name === cookie.name);
+    if (find() === undefined) to.set(cookie.name, "");
+    const kept = find() as Cookie;
+    for (const key of Object.keys(kept)) Reflect.deleteProperty(kept, key);
+    Object.assign(kept, cookie);
+  }
+}
+
+/** Replaces all headers, including those that `set` has written. */
+function copyHeaders(from: Headers, to: Headers): void {
+  for (const name of [...to.keys()]) to.delete(name);
+  for (const [name, value] of from) {
+    if (name !== "set-cookie") to.append(name, value);
+  }
+  // Iteration joins the cookies in the edge runtime of Next 13, and a polyfill may lack `getSetCookie`.
+  const lines = from.getSetCookie?.() ?? [from.get("set-cookie")];
+  for (const line of lines) to.append("set-cookie", line);
 }
 
 /** Returns `NextResponse` if the response is one. It cannot be imported, because most programs do not have Next. */
