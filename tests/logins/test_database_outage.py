@@ -6,8 +6,9 @@ from passwords import RIGHT, WRONG
 from programs import GUIDE, inline
 from ratelimit import RateLimited
 from ratelimit.testing import clear_limits
-from sqlalchemy import StaticPool, create_engine, text
+from sqlalchemy import create_engine, text
 from sqlalchemy.exc import InvalidRequestError, OperationalError
+from sqlalchemy.exc import TimeoutError as PoolTimeout
 from sqlalchemy.orm import Session
 
 ADDRESS = "192.0.2.1"
@@ -15,9 +16,9 @@ RETRIES = 25
 
 
 @pytest.fixture
-def engine():
-    """A database whose queries fail until `recover`."""
-    engine = create_engine("sqlite://", poolclass=StaticPool)
+def engine(tmp_path):
+    """A database whose queries fail until `recover`. As in a burst, a request finds no second connection."""
+    engine = create_engine(f"sqlite:///{tmp_path}/users", pool_size=1, max_overflow=0, pool_timeout=0)
     yield engine
     engine.dispose()
     clear_limits()
@@ -74,7 +75,17 @@ def test_without_the_query_five_errors_lock_a_user_out(engine):
         log_in(ADDRESS, "ada", RIGHT)
 
 
-def test_the_query_needs_its_own_session(engine):
+def test_a_request_that_has_a_connection_must_query_on_that(engine):
+    recover(engine)
+    [query] = inline("Limit failed logins", "SELECT")
+    with Session(engine) as session:
+        session.execute(text("SELECT 'an earlier query'"))
+        assert session.scalar(text(query)) == 1
+        with Session(engine) as own, pytest.raises(PoolTimeout):
+            own.execute(text(query))
+
+
+def test_before_a_transaction_the_query_needs_its_own_session(engine):
     recover(engine)
     [query], [begin] = inline("Limit failed logins", "SELECT"), inline("Limit failed logins", "session.")
     with Session(engine) as session:

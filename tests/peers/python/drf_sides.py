@@ -59,7 +59,7 @@ class UserFromHeader(BaseAuthentication):
 
 
 @contextmanager
-def project(throttles, settings, scope, headers_of, own_classes=None, **django_settings):
+def project(throttles, settings, scope, headers_of, own_classes=(), **django_settings):
     """Yields a call to a view that has this scope. `throttles` has the names of the module `shop.throttles`."""
     module = ModuleType("shop.throttles")
     vars(module).update(throttles)
@@ -75,7 +75,7 @@ def project(throttles, settings, scope, headers_of, own_classes=None, **django_s
 
         class View(APIView):
             authentication_classes = (UserFromHeader,)
-            throttle_classes = own_classes or api_settings.DEFAULT_THROTTLE_CLASSES
+            throttle_classes = (*own_classes, *api_settings.DEFAULT_THROTTLE_CLASSES)
             throttle_scope = scope
 
             def post(self, request):
@@ -99,7 +99,10 @@ def after(scope, headers_of):
     option = spans(SECTION.row("`NUM_PROXIES`, `NINJA_NUM_PROXIES`")[1])[0]
     behind_proxy = f"client_ip = by_ip({option}={OLD_SETTINGS['NUM_PROXIES']})"
     throttles = run_example(LIBRARY, "python", {"client_ip = by_ip": behind_proxy})
-    own_classes = port_uploads(throttles) if scope == "uploads" else None
+    own_classes = ()
+    if scope == "uploads":
+        own_classes = port_uploads(throttles)
+        scope = None
     django_settings = {
         "MIDDLEWARE": ["ratelimit.web.django.RateLimitMiddleware"],
         "RATELIMIT_DEFAULTS": {"key": throttles["client_ip"]},
@@ -117,6 +120,8 @@ def port_settings():
     classes = json.loads(spans(SECTION.row("`DEFAULT_THROTTLE_CLASSES`")[1])[0])
     classes += [path for path in OLD_SETTINGS["DEFAULT_THROTTLE_CLASSES"] if path.rpartition(".")[2] in kept]
     settings = {name: value for name, value in OLD_SETTINGS.items() if name in kept}
+    if "DEFAULT_THROTTLE_RATES" in settings:
+        settings["DEFAULT_THROTTLE_RATES"] = {"login": RATE}  # Only the library's scope.
     return {**settings, "DEFAULT_THROTTLE_CLASSES": classes}
 
 

@@ -85,7 +85,8 @@ export async function crawl({ add, onIdle }, clock) {
   try {
     add(() => visit(0), onError);
     let countsWhenIdle;
-    onIdle().then(() => {
+    // Neither of two waiters may return early.
+    Promise.race([onIdle(), onIdle()]).then(() => {
       countsWhenIdle = { ...counts };
     });
     await clock.tickAsync(MINUTE_MS);

@@ -235,7 +235,7 @@ export const ROWS = {
       async port() {
         const places = await evaluate(P_QUEUE.codeInRow("new PQueue"), { concurrency, places: undefined });
         const collect = P_QUEUE.inline("calls.push");
-        const wait = P_QUEUE.inline("while");
+        const wait = P_QUEUE.inline("for (");
         const calls = [];
         return {
           add: (job, onError) => execute(collect, { calls, call: places.run("all", job, FOREVER), onError }),
