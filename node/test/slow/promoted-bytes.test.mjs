@@ -10,8 +10,9 @@ const MOST_BYTES = 1000;
 
 const FLAGS = [
   "--expose-gc",
-  // The top tier hides the promotion, after a number of requests that varies.
+  // The optimizing compilers hide the promotion or add their own, after a number of requests that varies.
   "--no-turbofan",
+  "--no-maglev",
   // Many scavenges, and no background thread that frees memory during one.
   "--max-semi-space-size=1",
   "--single-threaded-gc",

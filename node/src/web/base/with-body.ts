@@ -19,6 +19,7 @@ export function withBody(response: Response, body: ReadableStream | null): Respo
   if (!response.headers.has("set-cookie")) return construct(response);
   let copy: Response;
   try {
+    // From the status alone, the copy would lose vinext's cookies and workerd's `encodeBody`.
     copy = construct(response);
   } catch {
     // Next decodes a cookie's value twice, which throws for "50% off".
