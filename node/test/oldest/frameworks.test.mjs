@@ -1,4 +1,4 @@
-// A login limit on the oldest version of each framework that the manual names.
+// A login limit on the oldest version of each framework that the package declares.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -32,10 +32,13 @@ async function checkLogin(app) {
   assert.ok(headers["retry-after"] > 0);
 }
 
-test("the installed versions are the oldest in the manual", () => {
+test("the installed versions are the oldest in package.json and in the manual", () => {
   const manual = readManual("docs/languages/javascript-web.md").text.replaceAll("\n", " ");
   for (const name of ["express", "fastify", "koa", "hono", "next", "@nestjs/common", "@nestjs/core"]) {
     const version = manifestOf(name).version.replace(/(\.0)+$/, "");
+    // A narrower range would fail the installation of programs that use no middleware. With "*", npm would
+    // hoist the package beside another workspace's older framework, whose code and types it would then import.
+    assert.equal(manifestOf("ratelimit-rs").peerDependencies[name], `>=${version.split(".")[0]}`);
     assert.match(manual, new RegExp(`${name.replace(/@nestjs.*/, "nest")} ${version}[, ]`, "i"));
   }
 });
