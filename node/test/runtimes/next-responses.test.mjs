@@ -14,6 +14,26 @@ const request = () => new Request("http://site/");
 
 testNextCookies(NextResponse);
 
+test("Next: a test double that keeps its constructor's headers does not lose them", async () => {
+  class Double {
+    static rewrite() {}
+
+    #real;
+
+    constructor(body, { status, headers }) {
+      this.#real = new NextResponse(body, { status, headers });
+      Object.assign(this, { body, status, headers });
+    }
+
+    get cookies() {
+      return this.#real.cookies;
+    }
+  }
+  const own = new Double(null, { status: 302, headers: new Headers({ location: "/", "set-cookie": "theme=dark" }) });
+  const { headers } = await onNext(HARD, { key })(() => own)(request());
+  assert.deepEqual([headers.get("location"), headers.get("set-cookie")], ["/", "theme=dark"]);
+});
+
 test("Next: the copy of a NextResponse still has its cookies", async () => {
   const own = NextResponse.next();
   own.cookies.set("theme", "dark");

@@ -47,6 +47,8 @@ function copyCookies(from: CookieJar, to: CookieJar): void {
 
 /** Replaces all headers, including those that `set` has written. */
 function copyHeaders(from: Headers, to: Headers): void {
+  // A test double may keep the headers that its constructor is given.
+  if (from === to) return;
   for (const name of [...to.keys()]) to.delete(name);
   for (const [name, value] of from) {
     if (name !== "set-cookie") to.append(name, value);
