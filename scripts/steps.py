@@ -220,8 +220,11 @@ REST = {
         "redis-server",
         linux_only=True,
     ),
+    # pytest imports every test file before it selects any, so this needs their packages too.
     "test-logins-compiled": over_c(
-        pytest("../tests/logins -m compiled"), "go pkg-config javac maven redis-server", "build-venv build-examples"
+        pytest("../tests/logins -m compiled"),
+        "go pkg-config javac maven redis-server",
+        "build-wheel build-venv-all build-examples",
     ),
     "test-wasi": Step(
         f"export COMMAND_BUILD=wasm; {node_test('packaging/command.test.mjs')}", "build-npm-archives build-wasi"
