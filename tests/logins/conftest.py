@@ -7,6 +7,7 @@ import redis_server
 from hooks import Hook
 from passwords import Passwords, serving
 from programs import command_line
+from ratelimit.testing import ManualClock, clear_limits, use_clock
 from users import User
 
 from databases import running
@@ -21,6 +22,15 @@ def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
 def redis() -> Iterator[redis_server.Server]:
     with redis_server.running() as server:
         yield server
+
+
+@pytest.fixture
+def clock() -> Iterator[ManualClock]:
+    """The clock of the limiters in this process, which are cleared after the test."""
+    clock = ManualClock()
+    with use_clock(clock):
+        yield clock
+        clear_limits()
 
 
 @pytest.fixture

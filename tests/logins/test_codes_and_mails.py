@@ -1,23 +1,13 @@
 """The guide's limits for one-time codes and reset mails, which count by the user's ID alone."""
 
-import pytest
 from guides import block, changed
 from ports import free_port
 from programs import GUIDE, inline
-from ratelimit import ManualClock, check_all
-from ratelimit.testing import clear_limits, use_clock
+from ratelimit import check_all
 
 MINUTE_MS = 60_000
 ADA, GRACE = 42, 43
 CODE = "314159"
-
-
-@pytest.fixture
-def clock():
-    clock = ManualClock()
-    with use_clock(clock):
-        yield clock
-    clear_limits()
 
 
 def limiter(start, store="memory://"):

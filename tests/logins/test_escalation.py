@@ -5,17 +5,9 @@ from unittest import mock
 import pytest
 from passwords import RIGHT, WRONG
 from programs import example
-from ratelimit import ManualClock, RateLimited
-from ratelimit.testing import clear_limits, use_clock
+from ratelimit import RateLimited
 
 MINUTE_MS = 60_000
-
-
-@pytest.fixture
-def clock():
-    clock = ManualClock()
-    with use_clock(clock):
-        yield clock
 
 
 @pytest.fixture
@@ -25,8 +17,7 @@ def program(clock, monkeypatch):
     names = {}
     exec(example("escalating-lockout/escalation.py"), names)
     names["USER_IDS"] |= {"ADA": 43, "Ada": 42}
-    yield names
-    clear_limits()
+    return names
 
 
 def wait_ms(program, password, name="ada"):

@@ -5,7 +5,6 @@ The scope "uploads" is on a view of the project. The scope "login" is on a libra
 
 import ast
 import json
-import re
 import sys
 import time
 from contextlib import contextmanager
@@ -15,7 +14,7 @@ from unittest import mock
 from django.http import HttpResponse
 from django.test import override_settings
 from django_ports import serve
-from porting import GUIDE, run_example
+from porting import GUIDE, run_example, spans
 from rest_framework.authentication import BaseAuthentication
 from rest_framework.settings import api_settings
 from rest_framework.throttling import SimpleRateThrottle
@@ -108,10 +107,6 @@ def after(scope, headers_of):
         "RATELIMIT_DEFAULTS": {"key": throttles["client_ip"]},
     }
     return project(throttles, port_settings(), scope, headers_of, own_classes, **django_settings)
-
-
-def spans(text):
-    return re.findall(r"`([^`]+)`", text)
 
 
 def port_settings():

@@ -2,12 +2,12 @@
 
 import json
 import re
-import socket
 from contextlib import closing, contextmanager
 
 import redis
 from limits.strategies import STRATEGIES
-from porting import GUIDE, manual, run_example
+from porting import GUIDE, manual, run_example, spans
+from ports import free_port
 
 SECTION = GUIDE.section("Coming from limits")
 STORE_FAILURES = manual.page("docs/guides/migrating.md").section("When the store fails")
@@ -34,41 +34,36 @@ def month_after():
     yield lambda _: may_search("ada")
 
 
-@contextmanager
-def redis_that_is_down():
-    """Yields the URL of a port that is reserved, but has no listener."""
-    with socket.socket() as reserved:
-        reserved.bind(("127.0.0.1", 0))
-        yield f"redis://127.0.0.1:{reserved.getsockname()[1]}"
+def url_without_server():
+    return f"redis://127.0.0.1:{free_port()}"
 
 
 @contextmanager
 def outage_before():
-    with redis_that_is_down() as url:
-        edits = {"import MemoryStorage": "import RedisStorage", "MemoryStorage()": f"RedisStorage({url!r})"}
-        may_search = run_example("limits", "py", edits)["may_search"]
+    storage = f"RedisStorage({url_without_server()!r})"
+    edits = {"import MemoryStorage": "import RedisStorage", "MemoryStorage()": storage}
+    may_search = run_example("limits", "py", edits)["may_search"]
 
-        def call(_):
-            try:
-                return may_search("ada")
-            except redis.ConnectionError:  # [exception]
-                return False
+    def call(_):
+        try:
+            return may_search("ada")
+        except redis.ConnectionError:  # [exception]
+            return False
 
-        yield call
+    yield call
 
 
 def on_store_error():
     for had, value in STORE_FAILURES.rows():
         if "limits" in re.split(r"[ ,]+", had):
-            return json.loads(value.split("`")[1])
+            return json.loads(spans(value)[0])
     raise LookupError(f"{STORE_FAILURES.name}: found no row for limits")
 
 
 @contextmanager
 def outage_after():
-    with redis_that_is_down() as url:
-        options = f'name="searches", store={url!r}, on_store_error={on_store_error()!r}'
-        edits = {"Limiter": "shared", '/minute"': f'/minute", {options}'}
-        example = run_example("limits", "python", edits)
-        with closing(example["searches"]):
-            yield lambda _: example["may_search"]("ada")
+    options = f'name="searches", store={url_without_server()!r}, on_store_error={on_store_error()!r}'
+    edits = {"Limiter": "shared", '/minute"': f'/minute", {options}'}
+    example = run_example("limits", "python", edits)
+    with closing(example["searches"]):
+        yield lambda _: example["may_search"]("ada")

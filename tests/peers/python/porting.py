@@ -3,6 +3,7 @@
 Each starts as the guide's own example, so it has the options that a reader would copy.
 """
 
+import re
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -49,6 +50,11 @@ def run_example(library: str, fence: str, edits: dict[str, str] | None = None) -
     names = {"__name__": __name__}
     exec(code, names)
     return names
+
+
+def spans(text: str) -> list[str]:
+    """Returns the inline code of a table cell or a paragraph."""
+    return re.findall(r"`([^`]+)`", text)
 
 
 def identify(headers: Any) -> str:

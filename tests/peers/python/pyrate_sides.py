@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from unittest import mock
 
 import pyrate_limiter
-from porting import GUIDE, run_example
+from porting import GUIDE, run_example, spans
 from ratelimit import RateLimited
 
 SECTION = GUIDE.section("Coming from pyrate-limiter")
@@ -36,7 +36,7 @@ def example_after():
 
 def new_calls():
     """Returns the code that returns the result, and the code that raises a denial."""
-    allow, guard = re.findall(r"`([^`]+)`", SECTION.row(f"`{OLD_CALL}`")[1])
+    allow, guard = spans(SECTION.row(f"`{OLD_CALL}`")[1])
     return allow, guard
 
 
