@@ -11,6 +11,7 @@ from sqlalchemy.exc import InvalidRequestError, OperationalError
 from sqlalchemy.exc import TimeoutError as PoolTimeout
 from sqlalchemy.orm import Session
 
+SECTION = "When your user database is down"
 ADDRESS = "192.0.2.1"
 RETRIES = 25
 
@@ -38,7 +39,7 @@ def guide(engine, *, with_query):
         "\n".join(block(GUIDE, title, "python") for title in titles), {"redis://localhost:6379": "memory://"}
     )
     if with_query:
-        [query] = inline("Limit failed logins", "SELECT")
+        [query] = inline(SECTION, "SELECT")
         probe = f"    with Session(engine) as own:\n        own.execute(text({query!r}))\n"
         code = changed(code, {"-> AllDecisions:\n": f"-> AllDecisions:\n{probe}"})
     names = {"engine": engine, "Session": Session, "text": text}
@@ -77,7 +78,7 @@ def test_without_the_query_five_errors_lock_a_user_out(engine):
 
 def test_a_request_that_has_a_connection_must_query_on_that(engine):
     recover(engine)
-    [query] = inline("Limit failed logins", "SELECT")
+    [query] = inline(SECTION, "SELECT")
     with Session(engine) as session:
         session.execute(text("SELECT 'an earlier query'"))
         assert session.scalar(text(query)) == 1
@@ -87,7 +88,7 @@ def test_a_request_that_has_a_connection_must_query_on_that(engine):
 
 def test_before_a_transaction_the_query_needs_its_own_session(engine):
     recover(engine)
-    [query], [begin] = inline("Limit failed logins", "SELECT"), inline("Limit failed logins", "session.")
+    [query], [begin] = inline(SECTION, "SELECT"), inline(SECTION, "session.")
     with Session(engine) as session:
         session.execute(text(query))
         with pytest.raises(InvalidRequestError, match="already begun"):
