@@ -92,6 +92,20 @@ const FRAMEWORKS = {
       Deno.exit();`);
     const flags = ["run", "--no-prompt", "--allow-net=127.0.0.1", "--node-modules-dir=manual", file];
     assert.equal(execFileSync(join(modules, ".bin/deno"), flags, { encoding: "utf8", cwd: folder }), `${"200\n".repeat(100)}429\n`);
+
+    // Bun's route and its `fetch` take turns, so the 101st request is denied only if they share the counter.
+    // The program exits before Bun serves its default export.
+    const withRoutes = write(`${code}
+      const search = () => new Response("found");
+      const options = { ${readManual(WEB, "Workers, Deno and Bun").inline("routes:")} };
+      const { url } = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: handler, ...options });
+      for (let call = 0; call <= 100; call++) {
+        const response = await fetch(new URL(call % 2 === 0 ? "/search" : "/", url));
+        console.log(response.ok ? await response.text() : String(response.status));
+      }
+      process.exit();`);
+    const printed = execFileSync(join(modules, ".bin/bun"), ["run", withRoutes], { encoding: "utf8", cwd: folder });
+    assert.equal(printed, `${"found\nhello\n".repeat(50)}429\n`);
   },
   async Next(context, code) {
     for (const [name, count] of Object.entries({ middleware: 1000, GET: 10 })) {
