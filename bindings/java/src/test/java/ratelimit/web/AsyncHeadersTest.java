@@ -113,6 +113,22 @@ class AsyncHeadersTest extends WithTomcat {
     }
 
     @Test
+    void aCharsetThatIsSetBeforeGetWriterEncodesTheBody() throws Exception {
+        FilterChain servlet = (request, response) -> {
+            response.setContentType("text/plain;charset=UTF-8");
+            response.getWriter();
+            request.startAsync();
+        };
+        serveAsync(servlet, response -> {
+            response.getWriter().print("5 \u20ac");
+            response.flushBuffer();
+        });
+        HttpResponse<String> response = ask("GET", "/");
+        assertEquals("5 \u20ac", response.body());
+        assertEquals(POLICY, policies(response));
+    }
+
+    @Test
     void getOutputStreamBeforeAPlainStartAsyncWritesThem() throws Exception {
         FilterChain servlet = (request, response) -> {
             response.getOutputStream();
