@@ -89,8 +89,9 @@ export interface Concurrency {
    * Takes a place under an ID, such as that of a queued job, so that any process can `release` it. It never waits.
    *
    * The place expires after `leaseMs`, and is not renewed automatically. To renew it, call this again with the same key
-   * and ID. While the store has failed, the decision is a degraded denial, unless `onStoreError` is `"allow"`. The store
-   * may have taken the place nevertheless, so retry with the same ID or release it.
+   * and ID. While the store has failed, the decision is a degraded denial, unless `onStoreError` is `"allow"`. Even
+   * then it is a denial wherever a check would use the local fallback, as in a full store. The store may have taken the
+   * place nevertheless, so retry with the same ID or release it.
    *
    * A released ID can be used again. But a call that has timed out can still reach the store after a later one, and a
    * late release would free the new job's place. After a store failure, give the next job a new ID.

@@ -7,6 +7,7 @@ from uuid import uuid4
 
 import anyio
 import pytest
+import redis_server
 from conftest import Redis, eventually, free_port
 from interpreter import said
 from lease_stores import HOUR_MS, POSTGRES, create, store_of
@@ -162,6 +163,14 @@ def test_a_failed_store_confirms_nothing(on_store_error: Any, is_url: bool) -> N
     decision = jobs.reserve("team", id="a")
     assert (decision.allowed, decision.degraded) == (on_store_error == "allow", True)
     assert jobs.release("team", id="a") is False
+
+
+@pytest.mark.usefixtures("redis")
+def test_a_full_store_denies_a_reservation_even_under_allow() -> None:
+    with redis_server.running("--maxmemory", "1") as full:
+        jobs = Concurrency(1, name=uuid4().hex, store=full.url, on_store_error="allow")
+        decision = jobs.reserve("team", id="a")
+    assert (decision.allowed, decision.degraded) == (False, True)
 
 
 def test_a_store_without_ids_names_those_that_have_them(tmp_path: Path) -> None:

@@ -10,7 +10,8 @@ impl Concurrency {
     ///
     /// It never waits for a place. The place expires after `lease_ms`, and nothing renews it automatically: call this again
     /// with the same key and ID to do so. While the store has failed, the decision is a degraded denial, unless
-    /// `on_store_error` is `allow`. The store may have taken the place nevertheless, so retry with the same ID or release it.
+    /// `on_store_error` is `allow`. Even then it is a denial wherever a check would use the local fallback, as in a full
+    /// store. The store may have taken the place nevertheless, so retry with the same ID or release it.
     ///
     /// A released ID can be used again. But a call that has timed out can still reach the store after a later one, and
     /// a late release would free the new job's place. After a store failure, give the next job a new ID.
