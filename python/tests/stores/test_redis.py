@@ -142,6 +142,14 @@ def test_an_evicting_server_is_reported_once(redis: Redis, client: Client, caplo
     assert re.findall(r"has maxmemory-policy (\S+),", caplog.text) == ["volatile-lru", "allkeys-lfu"]
 
 
+@pytest.mark.usefixtures("redis")
+def test_a_server_that_denies_time_to_scripts_is_a_failed_store() -> None:
+    with redis_server.running("--user", "default", "on", "nopass", "~*", "+@all", "-time") as server:
+        limiter = ratelimit.shared("sliding 5/day", name="timeless", store=server.url)
+        decisions = [limiter.check("ada") for _ in range(7)]
+    assert [(decision.allowed, decision.degraded) for decision in decisions] == [(True, True)] * 7
+
+
 def test_a_wrong_address_says_what_to_write() -> None:
     with pytest.raises(ValueError, match="redis://"):
         ratelimit.shared("5/minute", name="a", store="http://localhost")
