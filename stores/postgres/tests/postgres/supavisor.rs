@@ -39,6 +39,11 @@ async fn an_unknown_user_gets_the_local_fallback() {
 }
 
 #[tokio::test]
+async fn a_rejection_with_an_unknown_message_fails_open() {
+    assert_eq!(decided_by("this account may not log in").await, DecidedBy::Nobody);
+}
+
+#[tokio::test]
 async fn too_many_pools_get_the_local_fallback() {
     assert_eq!(decided_by("(EMAXPOOLSREACHED) max pools count reached").await, DecidedBy::Local);
 }
