@@ -104,6 +104,15 @@ def test_another_spelling_of_the_login_meets_the_limit_of_the_login(hook, user, 
     assert user.log_in(WRONG) == DENIED
 
 
+@each_of({name: TWO_LIMITS[name] for name in ("express", "express4")})
+def test_two_trailing_slashes_do_not_double_the_guesses(hook, user, compared):
+    for _ in range(35):
+        user.send(f"{hook.path}//", hook.encode("ada", WRONG))
+    assert len(compared) == 30
+    user.repeat(35, WRONG)
+    assert len(compared) == 30
+
+
 @each_of(TWO_LIMITS)
 def test_without_redis_both_limits_hold_in_each_of_two_processes(user, outage, compared):
     assert mails_sent(user, 65) == 60

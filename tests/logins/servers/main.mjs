@@ -18,12 +18,16 @@ import { login, sendDenial, trpcDenial, trpcInvalid } from "./plain.mjs";
 
 const app = express();
 
+async function apiLogin({ body }, response) {
+  if (await compare(body.password)) response.status(201).send("welcome");
+  else response.sendStatus(401);
+}
+
 for (const name of ["plain", "express4", "lockout", "middleware", "refund0", "refund1", "two-limits", "two-limits4"]) {
   const page = await import(`./${name}.mjs`);
-  page.authRoutes?.post("/api", express.json(), async ({ body }, response) => {
-    if (await compare(body.password)) response.status(201).send("welcome");
-    else response.sendStatus(401);
-  });
+  page.authRoutes?.post("/api", express.json(), apiLogin);
+  // A login with a router of its own is reached by one more trailing slash.
+  page.authRoutes?.use("/api", express.Router().post("/", express.json(), apiLogin));
   page.authRoutes?.post("/form", express.json(), async ({ body }, response) => {
     if (await compare(body.password)) response.redirect("/welcome");
     else response.send("the form");
