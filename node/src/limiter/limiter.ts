@@ -18,8 +18,8 @@ import { report } from "../engine/warning.js";
  * To share a limit between processes or machines, use `shared`.
  *
  * Create it once and reuse it for all requests. Every method is synchronous except `consume`. A denial is returned as a
- * decision, not thrown. Invalid arguments throw a `RangeError` or `TypeError` with a `code`, and change nothing. A
- * timer runs only while calls wait, so there is no need to close a limiter.
+ * decision, not thrown. Invalid arguments throw an error with a `code`, usually a `RangeError` or `TypeError`, and
+ * change nothing. A timer runs only while calls wait, so there is no need to close a limiter.
  *
  * Methods ending in `At` take the time as an argument, in milliseconds from 0 to 2^52 - 1. Time never goes backwards
  * for a key, so a time far in the future blocks the key until then, or until `clear`.
