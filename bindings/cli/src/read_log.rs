@@ -141,11 +141,18 @@ impl ReadLog {
             let what = if has_header { "no row is a request" } else { "no line fits --format" };
             return Err(Failure::NoLog(format!("{}: {what}. Line {line}: {reason}", self.source)));
         }
-        Err(Failure::NoLog(format!(
+        let mut message = format!(
             "{}: the format is not known. Line {line}: {reason}.\nKnown formats:\n{List}\
              Describe others with --format, in the syntax of nginx's log_format.",
             self.source
-        )))
+        );
+        if !ended {
+            let lines = text::counted(PROBED, "line");
+            message = format!(
+                "{message}\nThe replay stopped after {lines} without a request; --format NAME reads past them."
+            );
+        }
+        Err(Failure::NoLog(message))
     }
 }
 

@@ -135,6 +135,21 @@ fn a_named_format_is_found_after_any_number_of_other_lines() {
 }
 
 #[test]
+fn giving_up_after_the_first_lines_names_the_option_that_reads_past_them() {
+    const REMEDY: &str = "The replay stopped after 1,000 lines without a request; --format NAME reads past them.";
+    let late = "starting\n".repeat(1000) + &fs::read_to_string(sample("combined")).unwrap();
+    let log = file("formats-late-unnamed.log", late);
+    let error = ratelimit(&["replay", "--limit", "5/minute", &log]).failed(2);
+    assert!(error.ends_with(&format!("nginx's log_format.\n{REMEDY}\n")), "{error}");
+    assert_eq!(figures(&replay(&["--limit", "5/minute", "--format", "combined", &log])), json!([17, 3, 4]));
+
+    // All of a shorter file has been read.
+    let short = file("formats-short.log", "starting\n".repeat(999));
+    let error = ratelimit(&["replay", "--limit", "5/minute", &short]).failed(2);
+    assert!(error.ends_with("nginx's log_format.\n"), "{error}");
+}
+
+#[test]
 fn a_prefix_does_not_turn_envoys_lines_into_a_combined_log() {
     let [envoy, combined] = ["envoy-default", "combined"].map(|name| fs::read_to_string(sample(name)).unwrap());
     for prefix in ["web-1  | ", "web-1  | 2026-05-17T10:05:01.000000789Z ", "[pod/web-7d4b9/proxy] "] {
