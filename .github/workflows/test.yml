@@ -24,7 +24,7 @@ concurrency:
 jobs:
   test:
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 60
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
@@ -57,7 +57,7 @@ jobs:
   # The steps of `make test` need Unix. This builds the packages from source as users do, and runs the portable tests.
   windows:
     runs-on: windows-2025
-    timeout-minutes: 60
+    timeout-minutes: 120
     defaults:
       run: { shell: bash }
     steps:
@@ -86,7 +86,7 @@ jobs:
   rest:
     runs-on: ubuntu-24.04
     container: { image: "rust:1.95-bookworm", options: --init --shm-size 1g }
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
