@@ -7,6 +7,7 @@
 mod acquaintance;
 mod calls;
 mod clocks;
+mod copies;
 mod handover;
 mod message;
 mod peers;

@@ -1,4 +1,4 @@
-//! Processes whose messages arrive at once.
+//! Processes whose messages arrive at once, unless a test holds them back.
 
 use crate::call::{ClusterCall, Limit, Operation, Reply};
 use crate::node::{CallId, Evidence, Input, Mode, Node, NodeId, Now, Output};
@@ -14,6 +14,8 @@ pub(super) struct Group {
     pub(super) replies: Vec<(CallId, Reply)>,
     /// Processes that reach only each other.
     pub(super) apart: Vec<usize>,
+    /// The senders and receivers whose messages stay in `inputs` for now.
+    pub(super) slow: Vec<(usize, usize)>,
 }
 
 pub(super) fn id(number: usize) -> NodeId {
@@ -25,8 +27,15 @@ impl Group {
     pub(super) fn new(size: usize, max_identities: u64) -> Group {
         let now = Now { unix_ms: 1_000, mono_ms: 1 };
         let nodes = (0..size).map(|number| Node::new(id(number), max_identities, now)).collect();
-        let mut group =
-            Group { nodes, now, inputs: VecDeque::new(), next_call: 0, replies: Vec::new(), apart: Vec::new() };
+        let mut group = Group {
+            nodes,
+            now,
+            inputs: VecDeque::new(),
+            next_call: 0,
+            replies: Vec::new(),
+            apart: Vec::new(),
+            slow: Vec::new(),
+        };
         for number in 0..size {
             for other in (0..size).filter(|other| *other != number) {
                 group.step(number, Input::Opened(id(other)));
@@ -49,7 +58,7 @@ impl Group {
     /// Runs at most so many steps.
     pub(super) fn run(&mut self, steps: usize) {
         for _ in 0..steps {
-            let Some((number, input)) = self.inputs.pop_front() else { return };
+            let Some((number, input)) = self.next_due().and_then(|at| self.inputs.remove(at)) else { return };
             let from = self.nodes[number].id;
             for output in self.nodes[number].step(input, self.now) {
                 match output {
@@ -65,6 +74,22 @@ impl Group {
                 }
             }
         }
+    }
+
+    /// Runs steps until a state is reached.
+    pub(super) fn run_until(&mut self, is_reached: impl Fn(&Group) -> bool) {
+        while !is_reached(self) {
+            assert!(self.next_due().is_some(), "the state is never reached");
+            self.run(1);
+        }
+    }
+
+    /// Returns the position of the first input that is not held back.
+    fn next_due(&self) -> Option<usize> {
+        self.inputs.iter().position(|(to, input)| match input {
+            Input::Received(from, _) => !self.slow.iter().any(|slow| id(slow.0) == *from && slow.1 == *to),
+            _ => true,
+        })
     }
 
     /// Lets a process call, and returns what it gets.

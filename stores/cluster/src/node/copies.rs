@@ -1,0 +1,94 @@
+//! Which copy of another process's book counts, when there are several.
+//!
+//! A book comes from its owner, or a former leader or a leaving process passes it on. A copy that is passed on has a
+//! *label*: the session of its owner from which it dates. It may have gaps, because its sender may have fetched only a
+//! part, and no message says so. It therefore removes no share. It overwrites the shares of a copy with a lower label,
+//! and fills the gaps of any other.
+
+use super::Node;
+use super::message::{Book, Greeting, NodeId, Session};
+use super::peers::Peer;
+
+impl Peer {
+    /// Returns whether its greeting in this session brings a book that is neither stored nor being fetched.
+    pub(super) fn lacks_book_of(&self, session: Session) -> bool {
+        session > self.session || (self.is_partial && !self.has_joined)
+    }
+
+    /// Notes that a slice of its own book is stored. Half a book must not hide a whole one of the same session, so it
+    /// is labelled with the session before.
+    pub(super) fn note_own_slice(&mut self) {
+        self.label = self.label.max(self.session - 1);
+    }
+
+    /// Notes that the whole book of a session is stored.
+    pub(super) fn set_complete(&mut self, session: Session) {
+        self.session = session;
+        self.label = session;
+        self.is_partial = false;
+        self.is_passed_on = false;
+        self.transfer = None;
+    }
+
+    /// Notes that all of another process's copy of its book is stored.
+    pub(super) fn set_passed_on(&mut self, label: Session) {
+        self.label = self.label.max(label);
+        if label > self.session {
+            self.set_complete(label);
+            self.is_passed_on = true;
+        }
+    }
+}
+
+impl Node {
+    /// Stores the book in a greeting, and those that its sender passes on.
+    pub(super) fn store_books(&mut self, from: NodeId, session: Session, greeting: &Greeting) {
+        // A leaving process repeats its Hello. Filling gaps again would bring back the keys that were reset meanwhile.
+        let is_repeated = self.peers.get(from).has_handed_over;
+        self.peers.get(from).has_handed_over |= greeting.leaving;
+        for &(owner, label, ref book) in &greeting.others {
+            if owner != self.id && (!is_repeated || self.is_newest(owner, label)) {
+                self.store_passed_on(owner, label, book);
+                self.peers.get(owner).set_passed_on(label);
+            }
+        }
+        let peer = self.peers.get(from);
+        if peer.lacks_book_of(session) {
+            peer.set_complete(session);
+            if self.handover.is_some() && self.books.exceed(self.slice_bytes) {
+                // Overwrite the kept copy as slices do. Visiting every row could be the next pause, and so on for ever.
+                self.books.load(from, &greeting.book);
+            } else {
+                self.books.replace(from, &greeting.book);
+            }
+            self.use_backups();
+            self.compare_clocks(&greeting.book);
+        }
+    }
+
+    /// Stores a copy of another process's book that was passed on, or a slice of one.
+    pub(super) fn store_passed_on(&mut self, owner: NodeId, label: Session, book: &Book) {
+        if self.is_newest(owner, label) {
+            return self.books.load(owner, book);
+        }
+        let peer = self.peers.get(owner);
+        let may_have_gaps = peer.is_partial || peer.is_passed_on || label > peer.label;
+        if may_have_gaps {
+            self.books.fill_gaps(owner, book);
+        }
+    }
+
+    /// Returns whether a copy with this label is newer than the stored one, and no newer one is arriving.
+    fn is_newest(&mut self, owner: NodeId, label: Session) -> bool {
+        let peer = self.peers.get(owner);
+        // A book that is being fetched has a lower label than its session, but also the permits granted meanwhile.
+        let is_newer = label > peer.label && label != peer.session;
+        is_newer && label >= self.arriving_label(owner)
+    }
+
+    /// Returns the highest label with which another process is passing on a book in slices, or 0.
+    fn arriving_label(&self, owner: NodeId) -> Session {
+        let senders = self.peers.members().filter(|(id, _)| *id != owner);
+        senders.filter_map(|(_, peer)| peer.transfer.as_ref()?.label_of(owner)).max().unwrap_or(0)
+    }
+}
