@@ -86,6 +86,24 @@ impl Node {
         is_newer && label >= self.arriving_label(owner)
     }
 
+    /// Puts off the Hello of a process that stays, if another one may be passing on a newer copy of its book. Returns
+    /// whether it did.
+    ///
+    /// A Hello goes to every peer, and can arrive after a former leader has granted permits in its session. Its book
+    /// would then erase them. A sender that still waits repeats its Hello.
+    pub(super) fn defer_hello(&mut self, from: NodeId, session: Session) -> bool {
+        if !self.peers.get(from).lacks_book_of(session) {
+            return false;
+        }
+        if self.arriving_label(from) >= session {
+            // That copy takes the place of an interrupted transfer, which would hold up its slices.
+            self.peers.get(from).transfer = None;
+            return true;
+        }
+        let has_unknown_labels = |peer: &Peer| peer.transfer.as_ref().is_some_and(|transfer| !transfer.has_begun());
+        self.peers.members().any(|(_, peer)| peer.is_leaving && has_unknown_labels(peer))
+    }
+
     /// Returns the highest label with which another process is passing on a book in slices, or 0.
     fn arriving_label(&self, owner: NodeId) -> Session {
         let senders = self.peers.members().filter(|(id, _)| *id != owner);
