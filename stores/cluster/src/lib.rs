@@ -1,6 +1,7 @@
 //! The cluster store: exact rate limits shared by a few connected processes, without a server.
 //!
-//! The oldest process is the leader and makes all decisions; the others query it. If it exits, another takes over.
+//! One process, usually the oldest, is the leader and makes all decisions; the others query it. If it exits, another
+//! takes over.
 //!
 //! Applications use `ratelimit-any`, or the middleware `ratelimit-tower`, with the feature `cluster` and a
 //! `cluster://` URL. `ratelimit-any` also re-exports [`Cluster`], for its `Options::store`.

@@ -8,8 +8,8 @@
 //!
 //! Dropping changes no sum: not the present one, nor one after later calls. A former leader may bring back its copy of
 //! a dropped share, which is spent too and adds nothing. That is why shares are dropped and never merged into another
-//! member's: the returning copy would count twice. `docs/internals/cluster-protocol.md` has the exception, a former
-//! leader that nobody expects any more.
+//! member's: the returning copy would count twice. `docs/internals/cluster-protocol.md` has the exceptions, such as a
+//! former leader that nobody expects any more.
 //!
 //! `node/tests/recycling.rs` compares each reply with that of a cluster that drops nothing.
 

@@ -26,7 +26,8 @@ pub(crate) struct NodeId {
     pub(crate) random: u64,
 }
 
-/// An epoch that increases each time a process starts to look for a leader or to follow one. The first is 1.
+/// An epoch that increases each time a process starts to look for a leader again, or answers Yes. A Welcome does not
+/// change it. The first is 1.
 pub(crate) type Session = u64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +88,7 @@ pub(crate) struct Greeting {
     pub(crate) leaving: bool,
     /// What its own callers received.
     pub(crate) book: Book,
-    /// The books of other processes. Only a process that leaves sends them.
+    /// The books of other processes, with their labels. Only a process that leaves sends them.
     pub(crate) others: Vec<(NodeId, Session, Book)>,
 }
 
