@@ -152,7 +152,7 @@ class Page(unittest.TestCase):
         self.assertEqual(shown, [page.figures(PAGE, *row)[0] for _, *row in page.HEADLINES])
 
     def test_all_tables_come_from_one_machine(self) -> None:
-        self.assertEqual(len(set(re.findall(r"(?m)^(\d+ cores of .*?): ", PAGE + MORE))), 1)
+        self.assertEqual(len(set(re.findall(r"(?m)^(\d+ cores of .*?), Linux", PAGE + MORE))), 1)
 
     def test_the_readme_has_the_figures_and_the_machine_of_the_page(self) -> None:
         readme = (HERE.parent / "README.md").read_text(encoding="utf-8")

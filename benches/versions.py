@@ -8,6 +8,7 @@ import subprocess
 from pathlib import Path
 
 from tools import ROOT
+from version import current_version
 
 PROGRAMS = {
     "Rust": "rustc --version",
@@ -38,4 +39,5 @@ def version(name: str) -> str:
 def caption(names: list[str]) -> str:
     model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
     machine = f"{os.cpu_count()} cores of {model[1] if model else platform.machine()}, {platform.system()}"
-    return f"{machine}: {', '.join(f'{name} {version(name)}' for name in names)}."
+    others = ", ".join(f"{name} {version(name)}" for name in names)
+    return f"{machine}, with ratelimit {current_version(ROOT)}: {others}."
