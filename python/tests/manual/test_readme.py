@@ -1,5 +1,6 @@
-"""The README's first example does what the README says, and its installs from a checkout name what is there."""
+"""The README's first example does what the README says, and its install commands name our packages."""
 
+import json
 import os
 import re
 import shutil
@@ -29,21 +30,35 @@ def test_each_client_ip_gets_100_requests_in_any_minute_and_then_a_429(monkeypat
 
 
 def test_pip_finds_the_package_where_the_readme_and_the_quick_start_say():
-    command = manual.page("README.md").section("Install").inline("pip install CHECKOUT")
-    assert manual.page("docs/quickstart/python.md").inline("pip install CHECKOUT") == f"{command} fastapi uvicorn"
-    project = manual.ROOT / command.removeprefix("pip install CHECKOUT/") / "pyproject.toml"
-    assert '\nname = "ratelimit-rs"\n' in project.read_text("utf-8")
+    install, quick_start = manual.page("README.md").section("Install"), manual.page("docs/quickstart/python.md")
+    in_readme = re.findall(r"`pip install ([^`]+)`", install.text)
+    in_quick_start = re.findall(r"pip install (\S+) fastapi uvicorn", quick_start.text)
+    assert in_readme[0] == in_quick_start[0]
+    assert '\nname = "ratelimit-rs"\n' in (manual.ROOT / "python/pyproject.toml").read_text("utf-8")
+    # A page may install from the registry, from git or from a checkout.
+    assert {*in_readme, *in_quick_start} <= {"ratelimit-rs", '"git+URL#subdirectory=python"', "CHECKOUT/python"}
+
+
+def test_npm_finds_the_package_where_the_readme_and_the_quick_start_say():
+    install, quick_start = manual.page("README.md").section("Install"), manual.page("docs/quickstart/javascript.md")
+    command = install.inlines("npm install ")[0]
+    assert f"{command} express" in quick_start.section("Install").block("sh").splitlines()
+    # From git, npm installs the package in the repository's root.
+    name = json.loads((manual.ROOT / "package.json").read_text("utf-8"))["name"]
+    assert command in (f"npm install {name}", "npm install git+URL")
 
 
 @pytest.mark.skipif(os.name != "posix" or not shutil.which("make"), reason="NOT RUN: needs make and a POSIX shell")
-def test_npm_finds_the_archive_where_the_readme_and_the_quick_start_say():
-    install, quick_start = manual.page("README.md").section("Install"), manual.page("docs/quickstart/javascript.md")
-    make, archives = quick_start.inline("make "), quick_start.inline("CHECKOUT/")
-    assert install.inline("make npm") == make
-    assert install.inline("npm install CHECKOUT") == f"npm install {archives}"
+def test_npm_finds_the_archive_where_the_pages_say():
     # Without the variables of the test run, such as another target directory.
     plan = subprocess.check_output(
-        [*make.split(), "--dry-run"], cwd=manual.ROOT, env={"PATH": os.environ["PATH"]}, text=True
+        ["make", "npm", "--dry-run"], cwd=manual.ROOT, env={"PATH": os.environ["PATH"]}, text=True
     )
     directory = re.search(r'main\.mjs archive "(.*)"', plan)[1]
-    assert manual.ROOT / directory / "*.tgz" == manual.ROOT / archives.removeprefix("CHECKOUT/")
+    found = [(page, path) for page in manual.pages() for path in re.findall(r"CHECKOUT/([^\s`]+\.tgz)", page.text)]
+    # An install from git compiles each time, so these pages offer the archive until the package is on npm.
+    if "npm install git+URL" in manual.page("README.md").text:
+        assert {"README.md", "docs/quickstart/javascript.md"} <= {page.name for page, _ in found}
+    for page, path in found:
+        assert re.search(r"\bmake npm\b", page.text), page.name
+        assert manual.ROOT / path == manual.ROOT / directory / "*.tgz", page.name
