@@ -6,7 +6,7 @@
 //! and fills the gaps of any other.
 
 use super::Node;
-use super::message::{Book, Greeting, NodeId, Session};
+use super::message::{Body, Book, Greeting, NodeId, Session};
 use super::peers::Peer;
 
 impl Peer {
@@ -86,11 +86,11 @@ impl Node {
         is_newer && label >= self.arriving_label(owner)
     }
 
-    /// Puts off the Hello of a process that stays, if another one may be passing on a newer copy of its book. Returns
+    /// Defers the joining of a process that stays, if another one may be passing on a newer copy of its book. Returns
     /// whether it did.
     ///
     /// A Hello goes to every peer, and can arrive after a former leader has granted permits in its session. Its book
-    /// would then erase them. A sender that still waits repeats its Hello.
+    /// would then erase them.
     pub(super) fn defer_hello(&mut self, from: NodeId, session: Session) -> bool {
         if !self.peers.get(from).lacks_book_of(session) {
             return false;
@@ -98,8 +98,13 @@ impl Node {
         if self.arriving_label(from) >= session {
             // That copy takes the place of an interrupted transfer, which would hold up its slices.
             self.peers.get(from).transfer = None;
+            // If the sender still waits in that session, it may have followers whose slices this leader needs. These
+            // two make it release them, and greet in a new session.
+            self.send(from, session, Body::Welcome);
+            self.send(from, session, Body::End);
             return true;
         }
+        // The labels come with the first slice, which waits for no other process. The sender repeats its Hello.
         let has_unknown_labels = |peer: &Peer| peer.transfer.as_ref().is_some_and(|transfer| !transfer.has_begun());
         self.peers.members().any(|(_, peer)| peer.is_leaving && has_unknown_labels(peer))
     }

@@ -18,7 +18,7 @@ fn rejoin(group: &mut Group) -> Vec<(usize, Input)> {
 }
 
 /// Lets B open the connection and read those messages, before anything else.
-fn arrive(group: &mut Group, late: Vec<(usize, Input)>) {
+fn deliver_late(group: &mut Group, late: Vec<(usize, Input)>) {
     let queued = std::mem::take(&mut group.inputs);
     group.inputs.push_back((B, Input::Opened(id(C))));
     group.inputs.extend(late);
@@ -41,7 +41,7 @@ fn a_late_hello_erases_nothing_at_any_step_of_a_handover() {
             group.inputs.push_back((A, Input::Leave));
             group.run_until(|group| group.nodes[B].mode == Mode::Leading);
             group.run(steps);
-            arrive(&mut group, late);
+            deliver_late(&mut group, late);
             group.inputs.push_front((B, Input::Down(id(C))));
             if next_leader == D {
                 group.nodes[B].slice_bytes = WHOLE;
@@ -85,14 +85,14 @@ fn a_late_short_hello_does_not_hide_a_grant_in_flight() {
         group.inputs.push_back((A, Input::Leave));
         group.run_until(|group| group.nodes[B].mode == Mode::Leading);
         group.run(steps);
-        arrive(&mut group, late);
+        deliver_late(&mut group, late);
         group.run(usize::MAX);
         assert_eq!(used(&mut group, B), [3, 2, 2, 2], "after {steps} steps");
     }
 }
 
 #[test]
-fn a_hello_that_was_put_off_is_accepted_when_it_is_repeated() {
+fn a_deferred_hello_is_accepted_when_it_is_repeated() {
     let mut group = started(3, SLICED);
     take_each(&mut group, C);
     group.step(B, Input::Down(id(C)));
@@ -149,7 +149,38 @@ fn a_late_hello_does_not_leave_the_leader_waiting_for_an_interrupted_transfer() 
     group.run(usize::MAX);
     assert!(group.nodes[B].mode == Mode::Leading && group.nodes[B].is_fetching());
     group.step(B, Input::Closed(id(C)));
-    arrive(&mut group, late);
+    deliver_late(&mut group, late);
     group.run(usize::MAX);
     assert_eq!(used(&mut group, B), [2; 4]);
+}
+
+/// C's Hello is not late at all, but has the session of A's copy, because A's Welcome was lost.
+#[test]
+fn a_deferred_process_releases_a_follower_whose_slices_the_leader_needs() {
+    let mut group = started(4, SLICED);
+    take_each(&mut group, A);
+    take_each(&mut group, D);
+    // The others have timed C out, and it reaches A first.
+    for peer in [A, B, D] {
+        disconnect(&mut group, C, peer);
+        group.inputs.push_back((peer, Input::Down(id(C))));
+    }
+    group.slow = vec![(A, C)];
+    reconnect(&mut group, A, C);
+    group.run(usize::MAX);
+    disconnect(&mut group, A, C);
+    group.slow.clear();
+    // B takes over. D's transfer is interrupted, and D answers C with a Yes.
+    group.inputs.push_back((A, Input::Leave));
+    group.run_until(|group| group.nodes[B].books.len() == 2);
+    disconnect(&mut group, B, D);
+    reconnect(&mut group, C, D);
+    group.run(usize::MAX);
+    assert_eq!(group.nodes[D].leader(), Some(id(C)));
+    for (one, other) in [(B, C), (B, D), (A, C)] {
+        reconnect(&mut group, one, other);
+    }
+    later(&mut group, 500);
+    assert_eq!(group.nodes[A].mode, Mode::Left);
+    assert_eq!(used(&mut group, C), [2; 4]);
 }
