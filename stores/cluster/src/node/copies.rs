@@ -19,12 +19,14 @@ impl Peer {
     /// is labelled with the session before.
     pub(super) fn note_own_slice(&mut self) {
         self.label = self.label.max(self.session - 1);
+        self.sliced_session = self.session;
     }
 
     /// Notes that the whole book of a session is stored.
     pub(super) fn set_complete(&mut self, session: Session) {
         self.session = session;
         self.label = session;
+        self.sliced_session = 0;
         self.is_partial = false;
         self.is_passed_on = false;
         self.transfer = None;
@@ -81,8 +83,8 @@ impl Node {
     /// Returns whether a copy with this label is newer than the stored one, and no newer one is arriving.
     fn is_newest(&mut self, owner: NodeId, label: Session) -> bool {
         let peer = self.peers.get(owner);
-        // A book that is being fetched has a lower label than its session, but also the permits granted meanwhile.
-        let is_newer = label > peer.label && label != peer.session;
+        // Half a book has a lower label than its session, but also the permits that were granted during its transfer.
+        let is_newer = label > peer.label && label != peer.sliced_session;
         is_newer && label >= self.arriving_label(owner)
     }
 

@@ -101,6 +101,24 @@ fn a_copy_from_the_same_session_does_not_erase_what_was_granted_during_a_transfe
     assert_eq!(used(&mut group, B), [2, 1, 1, 1]);
 }
 
+/// C leaves as a partition heals, and greets both leaders. Only B fetches its book, and then yields to A.
+#[test]
+fn a_short_hello_does_not_keep_out_a_copy_from_its_session() {
+    let mut group = started(3, SLICED);
+    take_each(&mut group, C);
+    cut_off(&mut group, A);
+    take_each(&mut group, C);
+    group.apart.clear();
+    group.slow = vec![(A, C)];
+    reconnect(&mut group, A, C);
+    group.step(C, Input::Leave);
+    assert_eq!(group.nodes[C].mode, Mode::Left);
+    cut_off(&mut group, C);
+    reconnect(&mut group, A, B);
+    later(&mut group, 500);
+    assert_eq!(used(&mut group, A), [2; 4]);
+}
+
 #[test]
 fn the_only_copy_of_a_book_is_passed_on_even_if_it_is_partial() {
     let mut group = handing_over();
