@@ -3,7 +3,7 @@
 //! A book comes from its owner, or a former leader or a leaving process passes it on. A copy that is passed on has a
 //! *label*: the session of its owner from which it dates. It may have gaps, because its sender may have fetched only a
 //! part, and no message says so. It therefore removes no share. It overwrites the shares of a copy with a lower label,
-//! and fills the gaps of any other.
+//! and fills the gaps of any other, except the owner's complete book.
 
 use super::Node;
 use super::message::{Body, Book, Greeting, NodeId, Session};
@@ -46,8 +46,8 @@ impl Node {
     /// Stores the book in a greeting, and those that its sender passes on.
     pub(super) fn store_books(&mut self, from: NodeId, session: Session, greeting: &Greeting) {
         // A leaving process repeats its Hello. Filling gaps again would bring back the keys that were reset meanwhile.
-        let is_repeated = self.peers.get(from).has_handed_over;
-        self.peers.get(from).has_handed_over |= greeting.leaving;
+        let is_repeated = self.peers.get(from).has_sent_copies;
+        self.peers.get(from).has_sent_copies |= greeting.leaving;
         for &(owner, label, ref book) in &greeting.others {
             if owner != self.id && (!is_repeated || self.is_newest(owner, label)) {
                 self.store_passed_on(owner, label, book);

@@ -28,7 +28,7 @@ const TICK_MS: u64 = 110;
 /// The running processes, with their connections and callers. A process is named by its index in `nodes`.
 struct World {
     random: Random,
-    style: Style,
+    config: RunConfig,
     now: Now,
     nodes: Vec<Node>,
     running: BTreeSet<usize>,
@@ -43,7 +43,7 @@ struct World {
 
 /// How one run differs from the others.
 #[derive(Debug)]
-struct Style {
+struct RunConfig {
     /// How often a fault is tried. A message on a fast connection has the weight 1,000.
     fault_weight: u64,
     /// Whether most books are large, and followers exit only while the leader fetches slices.
@@ -69,14 +69,14 @@ fn index(id: NodeId) -> usize {
 impl World {
     fn new(seed: u64) -> World {
         let mut random = Random(seed);
-        let style = Style {
+        let config = RunConfig {
             fault_weight: *random.pick(&[30, 100, 300]),
             aims_at_transfers: random.one_in(3),
             step_ms: random.below(2),
         };
         World {
             random,
-            style,
+            config,
             // The start of a day, so that no fixed window ends.
             now: Now { unix_ms: 1_700_006_400_000, mono_ms: 10_000 },
             nodes: Vec::new(),
@@ -123,7 +123,7 @@ impl World {
                 Output::Send(..) | Output::Search => {}
             }
         }
-        self.pass_time(self.style.step_ms);
+        self.pass_time(self.config.step_ms);
     }
 
     /// Advances all clocks, in such a way that no process takes it for a pause.
@@ -187,9 +187,9 @@ impl World {
             let (from, to) = (self.any_process(), self.any_process());
             self.links.change_speed(from, to, &mut self.random);
         }
-        let call_weight = if self.style.aims_at_transfers { 500 } else { 150 };
+        let call_weight = if self.config.aims_at_transfers { 500 } else { 150 };
         let mut moves = vec![
-            (Move::Fault, self.style.fault_weight),
+            (Move::Fault, self.config.fault_weight),
             (Move::Call, call_weight),
             (Move::Tick, 60),
             (Move::EndDiscovery, 100),
@@ -252,7 +252,7 @@ fn pick_weighted<T: Copy>(random: &mut Random, choices: &[(T, u64)]) -> T {
 
 fn simulate(seed: u64) {
     let mut world = World::new(seed);
-    world.trace(format_args!("{:?}", world.style));
+    world.trace(format_args!("{:?}", world.config));
     for _ in 0..3 + world.random.below(2) {
         let at = world.start();
         for _ in 0..3 {

@@ -36,7 +36,7 @@ pub(super) struct OpenCall {
 }
 
 #[derive(Clone, Copy)]
-enum Wish {
+enum CallKind {
     Take,
     Refund,
     Block,
@@ -80,10 +80,10 @@ impl Callers {
         let policy = *random.pick(&POLICIES);
         let name = *random.pick(&[NEVER_BLOCKED, SOMETIMES_BLOCKED]);
         let counter = Counter { policy, key: name };
-        let action = match pick_weighted(random, &[(Wish::Take, 32), (Wish::Refund, 6), (Wish::Block, 2)]) {
-            Wish::Block if counter.key == SOMETIMES_BLOCKED => Action::Block { for_ms: 3_600_000 },
-            Wish::Refund => self.refund(process, counter).unwrap_or(Action::Take { cost: 1 }),
-            Wish::Take | Wish::Block => Action::Take { cost: 1 },
+        let action = match pick_weighted(random, &[(CallKind::Take, 32), (CallKind::Refund, 6), (CallKind::Block, 2)]) {
+            CallKind::Block if counter.key == SOMETIMES_BLOCKED => Action::Block { for_ms: 3_600_000 },
+            CallKind::Refund => self.refund(process, counter).unwrap_or(Action::Take { cost: 1 }),
+            CallKind::Take | CallKind::Block => Action::Take { cost: 1 },
         };
         self.last_call += 1;
         let began_after_block = self.blocked.contains(&counter);

@@ -39,7 +39,7 @@ impl World {
 
     fn may_exit(&self, at: usize) -> bool {
         let one_stays = self.others(at).into_iter().any(|other| !self.nodes[other].is_leaving);
-        if self.style.aims_at_transfers && !self.counts_as_leader(at) {
+        if self.config.aims_at_transfers && !self.counts_as_leader(at) {
             return one_stays && self.running_nodes().any(|node| node.mode == Mode::Leading && node.is_fetching());
         }
         one_stays
@@ -49,7 +49,7 @@ impl World {
     pub(super) fn start(&mut self) -> usize {
         // With 1 byte, each slice has one key. With 60 or 150, a book outgrows its slice during the run.
         let sizes: &[usize] =
-            if self.style.aims_at_transfers { &[1, 1, 1, usize::MAX] } else { &[1, 60, 150, usize::MAX, usize::MAX] };
+            if self.config.aims_at_transfers { &[1, 1, 1, usize::MAX] } else { &[1, 60, 150, usize::MAX, usize::MAX] };
         let slice_bytes = *self.random.pick(sizes);
         let at = self.nodes.len();
         self.trace(format_args!("{at} starts, with slices of {slice_bytes} bytes"));

@@ -59,7 +59,7 @@ impl World {
     pub(super) fn check_copies(&self) {
         let leader = self.leader().expect("the cluster has settled");
         for node in self.running_nodes() {
-            assert_eq!(amounts(leader, node.id), amounts(node, node.id), "the copy of {}'s book", index(node.id));
+            assert_eq!(permits(leader, node.id), permits(node, node.id), "the copy of {}'s book", index(node.id));
         }
     }
 
@@ -68,21 +68,23 @@ impl World {
     }
 }
 
-/// Returns what each share counts in a node's copy of a book. An empty share is as good as none.
-fn amounts(node: &Node, owner: NodeId) -> BTreeMap<(Limit, StoredKey), u64> {
-    let mut amounts = BTreeMap::new();
+/// Returns the permits in a node's copy of a book, with their times. An empty share is as good as none.
+fn permits(node: &Node, owner: NodeId) -> BTreeMap<(Limit, StoredKey), Vec<(u64, u64)>> {
+    let mut permits = BTreeMap::new();
     for (limit, shares) in node.books.of(owner, &mut SizeBudget { bytes: usize::MAX, left_out: 0 }) {
         for (key, share) in shares {
-            amounts.insert((limit.clone(), key), amount(&share));
+            permits.insert((limit.clone(), key), entries(&share));
         }
     }
-    amounts.retain(|_, amount| *amount > 0);
-    amounts
+    permits.retain(|_, entries| !entries.is_empty());
+    permits
 }
 
-/// Returns the permits of a window, or the units taken from a bucket.
-fn amount(share: &Share) -> u64 {
-    let logged: u64 = share.grants(0).iter().map(|(_, permits)| u64::from(*permits)).sum();
-    let taken: u64 = share.taken(0).iter().map(|(_, units)| units).sum();
-    share.count(0) + logged + taken
+/// Returns the times and amounts in a share of any algorithm. A fixed window has no time.
+fn entries(share: &Share) -> Vec<(u64, u64)> {
+    let mut entries = vec![(0, share.count(0))];
+    entries.extend(share.grants(0).iter().map(|&(at_ms, permits)| (at_ms, u64::from(permits))));
+    entries.extend(share.taken(0));
+    entries.retain(|(_, amount)| *amount > 0);
+    entries
 }
