@@ -30,6 +30,7 @@ const UNNUMBERED = {
     () => open({ name: "" }),
     () => open({ onStoreError: "no" }),
     () => open({ store: "unknown://" }),
+    () => open({ store: `file://${MISSING}` }),
     () => concurrency(1001),
     () => concurrency(1, { leaseMs: 1 }),
   ],
@@ -37,10 +38,11 @@ const UNNUMBERED = {
   not_ready: [waitForFailedStore],
   not_shared: [() => Limiter.open({ ratelimit: 12345 })],
   unsupported: [() => open({ store: async () => 1 }).peek("ada"), () => new WasmLimiter("5/minute").share()],
+  rate_limited: [() => concurrency(0).run("ada", () => {})],
 };
 
 for (const [code, calls] of Object.entries(UNNUMBERED)) {
-  const skip = code === "folder" && process.platform !== "linux" && "the file store needs Linux";
+  const skip = ["folder", "malformed"].includes(code) && process.platform !== "linux" && "the file store needs Linux";
   test(`${code} has the class that the page gives`, { skip }, async () => {
     const rows = readManual("docs/languages/javascript.md", "Errors").rows();
     const [, className] = rows.find(([first]) => first === `\`${code}\``);
