@@ -84,10 +84,10 @@
 #include <stdint.h>
 
 /* The version of this header. ratelimit_version returns that of the library. */
-#define RATELIMIT_VERSION "0.1.9"
+#define RATELIMIT_VERSION "0.1.10"
 #define RATELIMIT_VERSION_MAJOR 0
 #define RATELIMIT_VERSION_MINOR 1
-#define RATELIMIT_VERSION_PATCH 9
+#define RATELIMIT_VERSION_PATCH 10
 
 /* The linkage of all functions. Define RATELIMIT_SHARED on Windows to link with the DLL. */
 #if defined(_WIN32) && defined(RATELIMIT_SHARED)
