@@ -4,18 +4,15 @@ import { once } from "node:events";
 import { createRequire } from "node:module";
 import { after, beforeEach, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { Worker } from "node:worker_threads";
 import { checkAll, consumeAll, Limiter, ManualClock, pacedFetch, shared } from "ratelimit-rs";
 import { clearLimits as clearMiddleware, rateLimit } from "ratelimit-rs/fetch";
 import { clearLimits, disableLimits, setClock } from "ratelimit-rs/testing";
+import { gc } from "../support/garbage.mjs";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { deadlineMs } from "../support/time.mjs";
 
-setFlagsFromString("--expose-gc");
-const gc = runInNewContext("gc");
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));
 

@@ -2,17 +2,14 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { test } from "node:test";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { ManualClock } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit } from "ratelimit-rs/fetch";
 import { clearLimits, disableLimits, setClock } from "ratelimit-rs/testing";
 import { builds } from "../../support/concurrency-builds.mjs";
+import { gc } from "../../support/garbage.mjs";
 import { until } from "../../support/programs.mjs";
 
-setFlagsFromString("--expose-gc");
-const gc = runInNewContext("gc");
 const DENIED = { name: "RateLimited" };
 
 test("limits from import and require are separate", async () => {
