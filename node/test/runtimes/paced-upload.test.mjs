@@ -1,20 +1,21 @@
-// `pacedFetch` locks a stream only in Node.js, because Bun and Deno forget the length of a body that has been locked.
+// `pacedFetch` locks a stream only in Node.js, because another runtime can forget the length of a locked body.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { startApi } from "../support/paced-api.mjs";
+import { COMPLETION, startApi } from "../support/paced-api.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
+const FILE = JSON.stringify(COMPLETION);
 
 for (const [runtime, ...flags] of [
   ["bun", "run"],
   ["deno", "run", "--no-prompt", "--allow-net=127.0.0.1", "--node-modules-dir=manual"],
 ]) {
-  test(`in ${runtime}, a paced upload of a stream keeps its Content-Length`, async (context) => {
-    const api = await startApi(context);
+  test(`in ${runtime}, a paced upload of a download keeps its Content-Length`, async (context) => {
+    const api = await startApi(context, [200, { "content-length": FILE.length }]);
     // Inside node_modules, so that the program finds the installed package.
     const cwd = mkdtempSync(join(modules, ".paced-upload-"));
     context.after(() => rmSync(cwd, { recursive: true }));
@@ -22,10 +23,11 @@ for (const [runtime, ...flags] of [
       join(cwd, "upload.mjs"),
       `import { Limiter, pacedFetch } from "ratelimit-rs";
       const paced = pacedFetch(new Limiter("5/day"), { timeoutMs: 0 });
-      await paced("${api.url}", { method: "PUT", body: new Response("file").body, duplex: "half" });`,
+      const { body } = await fetch("${api.url}");
+      await paced("${api.url}", { method: "PUT", body, duplex: "half" });`,
     );
     await promisify(execFile)(join(modules, ".bin", runtime), [...flags, "upload.mjs"], { cwd });
-    assert.deepEqual(api.bodies, ["file"]);
-    assert.match(api.heads[0], /content-length 4/i);
+    assert.equal(api.bodies[1], FILE);
+    assert.match(api.heads[1], new RegExp(`content-length ${FILE.length}`, "i"));
   });
 }
