@@ -69,7 +69,8 @@ class PacedTransport(_SyncBase):
         transport: The transport that sends the requests, and is closed with this one. Set `verify`, `proxy`, `http2`
             and `limits` there, not on the client. The default has the proxies of the environment, TCP keepalive, and
             no connection limit. Give your own transport no such limit either: by default httpx stops at 100
-            connections, and further requests then queue after they have their permits.
+            connections, and further requests then queue after they have their permits. Your own transport ignores
+            `HTTPS_PROXY` and `NO_PROXY`, and must be from the same package as the client: httpx or httpx2.
 
     Examples:
         >>> import httpx
@@ -145,7 +146,8 @@ class AsyncPacedTransport(_AsyncBase):
         transport: The transport that sends the requests, and is closed with this one. Set `verify`, `proxy`, `http2`
             and `limits` there, not on the client. The default has the proxies of the environment, TCP keepalive, and
             no connection limit. Give your own transport no such limit either: by default httpx stops at 100
-            connections, and further requests then queue after they have their permits.
+            connections, and further requests then queue after they have their permits. Your own transport ignores
+            `HTTPS_PROXY` and `NO_PROXY`, and must be from the same package as the client: httpx or httpx2.
 
     Examples:
         >>> import httpx

@@ -47,7 +47,7 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 
 const { node, folder: installed } = await project({});
 for (const name of ["prom-client", "@prometheus-io", "@opentelemetry"]) symlinkSync(join(modules, name), join(installed, "node_modules", name));
-for (const name of ["@anthropic-ai", "openai"]) symlinkSync(join(sdks, name), join(installed, "node_modules", name));
+for (const name of ["@anthropic-ai", "axios", "openai"]) symlinkSync(join(sdks, name), join(installed, "node_modules", name));
 const run = (text) => node("--input-type=module", "--eval", addLongDeadlines(text));
 
 test("the JavaScript of every page runs", async () => {

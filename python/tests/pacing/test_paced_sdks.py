@@ -62,6 +62,25 @@ def test_an_sdk_retries_through_the_limiter_and_reports_a_denial_as_the_guide_sa
     assert (len(api.paths), limiter.stats().denied) == (2, 1 if vendor is openai else 2)
 
 
+@pytest.mark.parametrize("sets_proxy", [False, True])
+def test_an_sdk_works_with_the_inner_transport_of_httpx2_which_needs_its_own_proxy(
+    sets_proxy: bool, api: Api, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    import anthropic
+    import httpx2
+    import openai
+
+    # The server is also the proxy. A request that comes through the proxy has an absolute path.
+    monkeypatch.delenv("no_proxy")
+    monkeypatch.setenv("http_proxy", api.url)
+    for vendor, sdk in [(openai, openai.OpenAI), (anthropic, anthropic.Anthropic)]:
+        inner = httpx2.HTTPTransport(proxy=api.url if sets_proxy else None, limits=httpx2.Limits(max_connections=None))
+        transport = PacedTransport(Limiter("sliding 1/day"), timeout=0, transport=inner)
+        with sdk(http_client=vendor.DefaultHttpxClient(transport=transport)) as client:
+            client.models.retrieve("mock")
+    assert [path.startswith(api.url) for path in api.paths] == [sets_proxy] * 2
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="the names of the options differ")
 def test_a_paced_connection_has_the_keepalive_of_anthropics_own(api: Api) -> None:
     import anthropic

@@ -45,3 +45,10 @@ def test_both_schemes_are_paced(session: Session, api: Api) -> None:
 def test_an_adapter_that_is_mounted_later_replaces_the_paced_one(session: Session, api: Api) -> None:
     session.mount("http://", HTTPAdapter(max_retries=3))
     assert [session.get(api.url).status_code for _ in range(3)] == [200] * 3
+
+
+def test_an_earlier_adapter_for_a_longer_prefix_replaces_the_paced_one(api: Api) -> None:
+    with Session() as session:
+        session.mount(api.url, HTTPAdapter(max_retries=3))
+        session.mount("http://", PacedAdapter(Limiter("sliding 1/day"), timeout=0))
+        assert [session.get(api.url).status_code for _ in range(3)] == [200] * 3
