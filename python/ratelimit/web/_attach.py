@@ -120,7 +120,10 @@ class Attachable(NotCallable):
         return limit_target(cast("RateLimit", self), view)
 
     def init_app(self, app: "Flask | Blueprint", *, blueprint: "Blueprint | None" = None) -> None:
-        """Limits every request to a Flask application or blueprint.
+        """Limits the requests to a Flask application or blueprint.
+
+        Call it before you register a `before_request` hook that rejects requests, or those are not counted. It does not
+        see requests that WSGI middleware handles, such as Flask-SocketIO or `DispatcherMiddleware`.
 
         It also turns a `RateLimited` raised by a view into a 429 response. To get that without a limit on the
         application, register `ratelimit.web.flask.rate_limited` as the error handler for `RateLimited`.

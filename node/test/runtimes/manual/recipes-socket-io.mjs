@@ -1,12 +1,10 @@
 // Checks that the page's handshake for Socket.IO enforces the recipe "Ban a client", and survives failures.
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createConnection } from "node:net";
 import { test } from "node:test";
 import { changed, readManual } from "../../support/manual.mjs";
 import { ask } from "../../support/servers.mjs";
 import { from, WEB } from "./recipes.mjs";
-import { BANNED, connect, OPENED, OTHER, start, TITLE } from "./recipes-websockets.mjs";
+import { BANNED, beginHandshake, connect, OPENED, OTHER, start, TITLE } from "./recipes-websockets.mjs";
 
 const SOCKET_IO_UPGRADE = "/socket.io/?EIO=4&transport=websocket";
 const SOCKET_IO_POLLING = "/socket.io/?EIO=4&transport=polling";
@@ -53,27 +51,12 @@ test("Socket.IO rejects a client whose check fails", async (context) => {
 test("Socket.IO survives a connection reset during the check", async (context) => {
   const app = await startSocketIo(context, "express");
   for (const allowed of [true, false]) {
-    let finishCheck;
-    const check = () => new Promise((resolve) => (finishCheck = resolve));
-    const { mock } = context.mock.method(app.banned, "check", check);
-    const client = createConnection(app.port, "127.0.0.1");
-    const lines = [
-      `GET ${SOCKET_IO_UPGRADE} HTTP/1.1`,
-      "Host: localhost",
-      "Connection: Upgrade",
-      "Upgrade: websocket",
-      "Sec-WebSocket-Version: 13",
-      `Sec-WebSocket-Key: ${btoa("sixteen letters!")}`,
-      `X-Forwarded-For: ${OTHER}`,
-    ];
-    client.write(`${lines.join("\r\n")}\r\n\r\n`);
-    const [, socket] = await once(app.server, "upgrade");
+    const { client, socket, finishCheck } = await beginHandshake(context, app, SOCKET_IO_UPGRADE);
     client.resetAndDestroy();
     // Not `once`, which would add the listener for errors that the example must add.
     const hadError = await new Promise((resolve) => socket.on("close", resolve));
     assert.equal(hadError, true);
     finishCheck({ allowed });
-    mock.restore();
     assert.deepEqual(await connectToSocketIo(app, OTHER), ACCEPTED);
   }
 });

@@ -21,6 +21,8 @@ import { ATTACHING, PASTED } from "./recipes-by-task.mjs";
 import "./recipes-disconnects.mjs";
 import "./recipes-handler-errors.mjs";
 import "./recipes-in-outage.mjs";
+import "./recipes-nest-escapes.mjs";
+import "./recipes-proxied-sockets.mjs";
 import "./recipes-socket-io.mjs";
 import { WEBSOCKETS } from "./recipes-websockets.mjs";
 import {
