@@ -1,7 +1,9 @@
 // Node.js cancels a download's body when it collects the response of `fetch`, even if a copy has taken the body over.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { getRequestListener } from "@hono/node-server";
 import { Hono } from "hono";
+import { cors } from "hono/cors";
 import { rateLimit } from "ratelimit-rs/fetch";
 import { rateLimit as forHono } from "ratelimit-rs/hono";
 import { collectGarbage } from "../../support/garbage.mjs";
@@ -17,13 +19,35 @@ const HANDLERS = {
   onDenied: (download) => rateLimit("0/day", { key, onDenied: download })(() => new Response()),
 };
 
+async function expectDownloadToLast(context, create) {
+  const { url } = await startApi(context);
+  const response = await create(() => fetch(url))(new Request(url));
+  await collectGarbage();
+  assert.ok(response.headers.has("ratelimit-policy"));
+  assert.deepEqual(await response.json(), COMPLETION);
+}
+
 for (const [name, create] of Object.entries(HANDLERS)) {
-  test(`a download from ${name} lives as long as its copy`, async (context) => {
-    const { url } = await startApi(context);
-    const response = await create(() => fetch(url))(new Request(url));
-    await collectGarbage();
-    assert.ok(response.headers.has("ratelimit-policy"));
-    assert.deepEqual(await response.json(), COMPLETION);
+  test(`a download from ${name} lives as long as its copy`, (context) => expectDownloadToLast(context, create));
+}
+
+/** The `Response` of @hono/node-server refers to the download that it was built from. */
+const ON_HONOS_SERVER = {
+  ...HANDLERS,
+  "a route behind cors()": (download) => new Hono().get("/", cors(), forHono("5/day", { key }), download).fetch,
+  "a handler that builds its own response": (download) =>
+    HANDLERS["a limited handler"](() => download().then((response) => new Response(response.body, response))),
+};
+
+for (const [name, create] of Object.entries(ON_HONOS_SERVER)) {
+  test(`on Hono's server, a download from ${name} lives as long as its copy`, (context) => {
+    const { Request, Response } = globalThis;
+    context.after(() =>
+      Object.defineProperties(globalThis, { Request: { value: Request }, Response: { value: Response } }),
+    );
+    getRequestListener(() => {}); // Replaces both globals.
+    assert.notEqual(globalThis.Response, Response);
+    return expectDownloadToLast(context, create);
   });
 }
 
