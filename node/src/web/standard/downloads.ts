@@ -1,5 +1,6 @@
 // Node.js cancels the unread body of a download when it collects the response that `fetch` returned, even if a copy of
 // that response has taken the body over.
+import { runtime } from "../base/runtime.js";
 
 /** For each copy, the response of `fetch` behind it, or a response that may refer to one. */
 const sources = /* @__PURE__ */ new WeakMap<Response, Response>();
@@ -9,6 +10,8 @@ const sources = /* @__PURE__ */ new WeakMap<Response, Response>();
  * `cachedBody` is the result of `cachedBodyOf` for it.
  */
 export function keepDownloadAlive(original: Response, copy: Response, cachedBody?: unknown): void {
+  // workerd, Deno and Bun have their own `fetch`, so their requests need not pay for this.
+  if (runtime !== "other") return;
   if (cachedBody === undefined) {
     // Only the responses of `fetch` have a URL.
     const source = original.url ? original : sources.get(original);
