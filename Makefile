@@ -129,21 +129,21 @@ test-valkey: ## The Redis store with Valkey
 test-redis-proxy: ## The Redis store behind twemproxy
 test-postgres: ## The PostgreSQL store, also behind PgBouncer
 test-c-static: ## The C and C++ programs, with the static library
-test-c-header: ## The C header: in released programs, in the manual, and as FFI tools parse it
+test-c-header: ## The C header: in the programs of tests/released, in the manual, and as FFI tools parse it
 test-c-host: ## The C library with every store, in programs that daemonize, block signals or cancel threads
 test-c-install: ## The installed C library, found by pkg-config and CMake
 test-python-web: ## The Python middleware, in real servers
 test-python-slow: ## The Python tests that are marked as slow: gunicorn, and installing for each Python version
 test-python-postgres: ## The wheel with PostgreSQL: TLS and failures
-test-python-types: ## The type stubs, and programs written for released versions
-test-javascript-slow: ## The npm package: memory leaks, released programs, and the HTTP vectors in each framework
+test-python-types: ## The type stubs, and the programs of tests/released
+test-javascript-slow: ## The npm package: memory leaks, the programs of tests/released, and the HTTP vectors in each framework
 test-javascript-stores: ## The npm package with the Redis, PostgreSQL and cluster stores
 test-javascript-package: ## The npm package as installed and bundled, its CLI, and the examples in the manual
 test-javascript-manual: ## The manual's examples with JavaScript middleware and edge workers
 test-web: ## The same fixed and generated requests against the Rust, Python and JavaScript middleware
 test-peers-python: ## Generated applications with our middleware, and with Flask-Limiter, slowapi and django-ratelimit; and the migration guide's rows
 test-peers-javascript: ## The same with express-rate-limit, @fastify/rate-limit and @nestjs/throttler
-test-command: ## The CLI's released flags, the console examples in the manual, and the compiler's advice on keys
+test-command: ## The CLI's flags and JSON, the console examples in the manual, and the compiler's advice on keys
 test-platform-logs: ## The manual's commands that replay the logs of Heroku, Google Cloud, AWS, Wrangler and uvicorn
 test-model: ## The Python reference model that generates the test vectors
 test-scripts: ## The scripts that run these tests

@@ -156,13 +156,6 @@ def build_release(commit: str) -> Step:
     )
 
 
-def beside_release(commit: str, tests: str, after: str) -> Step:
-    """Returns a step that runs a file of tests/deploys with processes of that release."""
-    older = f'export OLDER_PYTHON="$CARGO_TARGET_DIR/python/{commit}/bin/python"\n'
-    script = older + unittest("tests/deploys", tests, "$BIN/python")
-    return Step(script, f"build-wheel {after}", "cc redis-server postgresql faketime", linux_only=True)
-
-
 def scripting(language: str, command: str, ending: str) -> Step:
     lines = [f"{command} examples/{language}/tests/{name}.{ending}" for name in ("vectors", "limiter")]
     return over_c("\n".join([*lines, f'"$PYTHON" examples/tests/servers.py {language}']), language)

@@ -15,7 +15,6 @@ from recipes import (
     OTHER_SYSTEMS,
     TESTED,
     Step,
-    beside_release,
     build,
     build_release,
     cargo_test,
@@ -41,8 +40,7 @@ PYTHON_SOURCES = " ".join([".", *sorted({f"../examples/{file.parent.name}" for f
 CARGO_ABOUT = "0.9.3"
 # Another version of cargo-about on the PATH could select other texts.
 LICENSES = f'PATH="{tools.UNPACKED}/usr/bin:$PATH" "$PYTHON" scripts/licenses.py'
-LAST_RELEASE = "417b046"
-RELEASE_WITHOUT_LEASE_IDS = "3e9d6c8"
+LAST_RELEASE = "4b42608"
 WHEELS = '"$CARGO_TARGET_DIR/python/wheel"'
 INSTALL_WHEEL = f'"$BIN/python" -m pip install --quiet --force-reinstall --no-deps {WHEELS}/*.whl'
 
@@ -84,7 +82,6 @@ BUILDS = {
         follows="build-linters build-venv-all",
     ),
     "build-last-release": build_release(LAST_RELEASE),
-    "build-earlier-release": build_release(RELEASE_WITHOUT_LEASE_IDS),
     "build-wasm": build(f"{NPM_BUILD} wasm", needs="cargo cc node wasm", wants="wasm-opt"),
     "build-wasi": build(f"{NPM_BUILD} wasi", needs="cargo cc node wasi"),
     "build-node-modules": build(npm_ci("--include=dev", "for-tests"), needs="node"),
@@ -435,8 +432,13 @@ PACKAGES = {
         "build-npm build-wasi build-addon",
         "redis-server",
     ),
-    "check-last-release": beside_release(LAST_RELEASE, "last_release.py", "build-last-release"),
-    "check-earlier-release": beside_release(RELEASE_WITHOUT_LEASE_IDS, "earlier_release.py", "build-earlier-release"),
+    "check-last-release": Step(
+        f'export OLDER_PYTHON="$CARGO_TARGET_DIR/python/{LAST_RELEASE}/bin/python"\n'
+        + unittest("tests/deploys", "last_release.py", "$BIN/python"),
+        "build-wheel build-last-release",
+        "cc redis-server postgresql faketime",
+        linux_only=True,
+    ),
     "check-mongodb": Step(pytest("../tests/databases -m mongodb"), "build-wheel build-venv-all", "mongod"),
     "check-other-proxies": Step(
         NO_EXTRA_CAS + pytest("../tests/proxies -m other_proxies"),
@@ -461,7 +463,7 @@ PACKAGES = {
         "build-wheel",
         "venv redis-server",
     ),
-    "check-oldest-javascript": Step(node_test("oldest"), "build-npm build-npm-oldest"),
+    "check-oldest-javascript": Step(node_test("oldest"), "build-npm build-npm-oldest", "redis-server"),
     "check-npm-git": Step(
         "node node/test/release/check-git.mjs", "build-npm", "cargo cc wasi redis-server", limit_s=BUILD_LIMIT_S
     ),

@@ -162,12 +162,12 @@ typedef struct {
   uint64_t ticket;
 } go_started;
 
-/* Returns the decision if it is known immediately, or else the ticket of a wait. A timeout of 0 makes it a check. */
+/* Returns the decision if it is known immediately, or else the ticket of a wait. A check ignores the timeout. */
 static inline go_started go_consume(go_limiter limiter, const char *bytes, size_t length, int32_t kind, uint64_t cost,
-                                    uint64_t timeout_ms, uintptr_t handle) {
+                                    uint64_t timeout_ms, bool is_check, uintptr_t handle) {
   ratelimit_key key = {bytes, length, kind};
   go_started result = {0};
-  if (timeout_ms == 0) {
+  if (is_check) {
     result.error = go_failed(ratelimit_check_or_start(POINTER(limiter), &key, cost, go_done, (void *)handle,
                                                       &result.decision, &result.ticket));
   } else {

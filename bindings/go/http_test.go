@@ -200,7 +200,7 @@ func respondTo(t *testing.T, asked vectorQuestion) {
 		if given.Decision != nil {
 			decision := given.Decision.decision()
 			if given.Decision.Degraded {
-				decision.Reserved = 1
+				decision.Reserved |= 1
 			}
 			limits[i].Decision = &decision
 		}

@@ -29,8 +29,7 @@ type Limiter struct {
 	open     atomic.Pointer[handle]
 	clock    func() uint64
 	policies []Policy
-	// mayBeRemote is false if the counters are known to be on this machine.
-	mayBeRemote bool
+	traits
 	// original is nil unless this is a view.
 	original *Limiter
 }
@@ -107,7 +106,7 @@ func NewFromPolicies(policies []Policy, options ...Option) (*Limiter, error) {
 	}
 	runtime.SetFinalizer(owner, (*handle).free)
 	limiter := &Limiter{clock: set.clock, policies: append([]Policy(nil), policies...)}
-	limiter.mayBeRemote = set.config.store != nil || set.hasNamedStore
+	limiter.traits = traitsOf(&set)
 	limiter.open.Store(owner)
 	return limiter, nil
 }

@@ -212,7 +212,7 @@ func TestLimitersWithTheSameFolderShareOneLimit(t *testing.T) {
 	folder := fileStoreDir(t)
 	limiters := make([]*Limiter, 2)
 	for i := range limiters {
-		limiters[i] = MustNew("sliding 3/day", Shared(folder, "login"), OnStoreError(DenyOnError), longDeadline)
+		limiters[i] = MustNew("sliding 3/day", Store("file://"+folder, "login"), OnStoreError(DenyOnError), longDeadline)
 	}
 	var allowed int
 	for i := 0; i < 6; i++ {
@@ -224,11 +224,11 @@ func TestLimitersWithTheSameFolderShareOneLimit(t *testing.T) {
 	if _, err := limiters[0].Save(); !errors.Is(err, ErrUnsupported) {
 		t.Errorf("got %v", err)
 	}
-	_, err := New("3/day", Shared("", "login"))
+	_, err := New("3/day", Store("file://", "login"))
 	if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), "path") {
 		t.Errorf("got %v", err)
 	}
-	if _, err := New("3/day", Shared(folder+"/missing/folder", "login")); !errors.Is(err, ErrFile) {
+	if _, err := New("3/day", Store("file://"+folder+"/missing/folder", "login")); !errors.Is(err, ErrFile) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -241,7 +241,7 @@ func TestADecisionWithoutTheFileIsDegradedAndCausesAWarning(t *testing.T) {
 		// The function can use the limiter.
 		warnings = append(warnings, fmt.Sprint(limiter.Remaining("ada"), " left: ", message))
 	})
-	limiter = MustNew("sliding 10/day", Shared(folder, "login"), OnStoreError(LocalOnError), longDeadline, onWarning)
+	limiter = MustNew("sliding 10/day", Store("file://"+folder, "login"), OnStoreError(LocalOnError), longDeadline, onWarning)
 	expect(t, limiter.Check("ada").Degraded(), false)
 
 	// The file says that it has more slots than it has, so no call can use it.

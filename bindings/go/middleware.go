@@ -5,9 +5,36 @@ import "C"
 
 import (
 	"context"
+	"ratelimit/internal"
 	"runtime"
 	"runtime/cgo"
+	"strings"
 )
+
+// traits are what a limiter's options imply. Its views have the same.
+type traits struct {
+	// mayBeRemote is false if the counters are known to be on this machine.
+	mayBeRemote bool
+	capsKeys    bool
+	hasLockout  bool
+}
+
+func traitsOf(set *settings) traits {
+	scheme, _, _ := strings.Cut(strings.ToLower(strings.TrimSpace(set.storeURL)), "://")
+	return traits{
+		mayBeRemote: set.storeURL != "",
+		capsKeys:    scheme == "" || scheme == "memory" || scheme == "file" || scheme == "cluster",
+		hasLockout:  set.hasLockout,
+	}
+}
+
+func init() {
+	internal.CapsKeys = func(limiter any) bool { return limiter.(*Limiter).capsKeys }
+	internal.HasLockout = func(limiter any) bool { return limiter.(*Limiter).hasLockout }
+	internal.CheckWithoutLockout = func(key any, cost uint64) (any, error) {
+		return key.(Key).consume(context.Background(), cost, 0, false)
+	}
+}
 
 // RefundContext releases the permits of an allowed decision, as [Key.Refund] does. A round trip to the store blocks only
 // the goroutine, not an OS thread. If the context is done first, it returns the context's error, and the refund goes on.

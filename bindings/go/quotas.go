@@ -47,7 +47,7 @@ func (l *Limiter) WithPolicies(policies []Policy) (*Limiter, error) {
 	}
 	owner := &handle{limiter: made.limiter, original: h}
 	runtime.SetFinalizer(owner, (*handle).free)
-	view := &Limiter{clock: l.clock, policies: append([]Policy(nil), policies...), mayBeRemote: l.mayBeRemote, original: l}
+	view := &Limiter{clock: l.clock, policies: append([]Policy(nil), policies...), traits: l.traits, original: l}
 	view.open.Store(owner)
 	return view, nil
 }

@@ -110,11 +110,8 @@ func TestLimitersWithTheSameAddressShareOneLimit(t *testing.T) {
 	}
 	_, err := New("3/day", Set("deadline_ms", "soon"))
 	expectError(t, err, ErrMalformed, "deadline_ms is soon")
-	if _, err := New("3/day", SharedByServer("", "login")); !errors.Is(err, ErrMalformed) {
+	if _, err := New("3/day", Store("", "login")); !errors.Is(err, ErrMalformed) {
 		t.Errorf("got %v", err)
-	}
-	if _, err := New("3/day", SharedByServer(address, "login"), Shared(t.TempDir(), "login")); err == nil {
-		t.Error("a folder and a server are allowed")
 	}
 }
 

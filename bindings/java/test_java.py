@@ -157,7 +157,7 @@ class JavaLibrary(unittest.TestCase):
         print(f"JDK 21: {summary}")
 
     def test_every_released_member_has_its_signature(self) -> None:
-        released = "".join(file.read_text() for file in ROOT.glob("tests/released/java/*.txt"))
+        released = (ROOT / "tests/released/java/signatures.txt").read_text()
         names = re.findall(r"^public .*?(?:class|interface) (\S+)", released, re.MULTILINE)
         self.assertGreater(len(members(released)), 150)
         today = run("javap", "-public", "-constants", "-cp", JAR, *names)

@@ -1,11 +1,7 @@
 // The platforms that have a native addon, and the names of their packages.
-import { manifest } from "./system.mjs";
 
 /** The npm organization that owns the addons' packages. npm's spam filter rejects unscoped names that contain `win32`. */
 export const SCOPE = "@ratelimit-rs";
-
-/** The prefixes under which an addon is looked for. An archive from an older checkout has an unscoped name. */
-export const ADDON_PREFIXES = [`${SCOPE}/`, `${manifest.name}-`];
 
 /**
  * @typedef {object} Platform

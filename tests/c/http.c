@@ -140,7 +140,7 @@ static ratelimit_http_limit fill(struct limit *limit, const struct vector_http_l
   limit->decision = (ratelimit_decision){
       .kind = (int32_t)made->kind,
       .policy = made->policy,
-      .reserved = given->degraded,
+      .reserved = given->flags,
       .limit = made->limit,
       .remaining = made->remaining,
       .cost = made->cost,

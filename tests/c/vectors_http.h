@@ -58,7 +58,7 @@ struct vector_http_parts {
   struct vector_bytes joined;
 };
 
-/* style is 0 for standard, 1 for legacy, 2 for off. degraded is 1 if the decision was made without the store. */
+/* style is 0 for standard, 1 for legacy, 2 for off. flags is the decision's field `reserved`. */
 struct vector_http_limit {
   const struct vector_policy *policies;
   size_t policy_count;
@@ -67,7 +67,7 @@ struct vector_http_limit {
   int style;
   uint32_t saturated_status;
   struct vector_decision decision;
-  uint32_t degraded;
+  uint32_t flags;
 };
 
 /* fields are lines that end in CR and LF; status is 0 where all limits allowed. */

@@ -132,6 +132,11 @@ REFUNDING = {
     "express-success-hook": Hook(programs.express, "/middleware/auth/redirect"),
 }
 
+ALL_METHODS = {
+    "fastapi": Hook(programs.asgi, "/all_methods/auth/api"),
+    "express": Hook(programs.express, "/all-methods/auth/api"),
+}
+
 TWO_LIMITS = {
     "fastapi": Hook(programs.asgi, "/two_limits/auth/api"),
     "express": Hook(programs.express, "/two-limits/auth/api"),

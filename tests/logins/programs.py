@@ -85,6 +85,7 @@ def asgi(directory: Path) -> Command:
     modules["middleware"] = middleware
     for index, rule in enumerate(inline("Refund only successful logins", "refund_if=")):
         modules[f"refund{index}"] = changed(middleware, {'name="login"': f'name="login", {rule}'})
+    modules["all_methods"] = changed(modules["refund0"], {', methods=["POST", "PUT"]': ""})
     modules["two_limits"] = python_two_limits(modules["refund0"])
     return python_server(directory, "asgi.py", modules)
 
@@ -178,6 +179,7 @@ def express(directory: Path) -> Command:
     }
     for index, rule in enumerate(inline("Refund only successful logins", "refundIf:")):
         modules[f"refund{index}"] = changed(modules["middleware"], {'name: "login"': f'name: "login", {rule}'})
+    modules["all-methods"] = changed(modules["refund0"], {', methods: ["POST"]': ""})
     modules["two-limits"] = js_two_limits()
     modules["two-limits4"] = changed(modules["two-limits"], {'from "express"': 'from "express4"'})
     return node_server(directory, modules)

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 from guides import block, changed
-from hooks import EVERY_ATTEMPT, REFUNDING, TWO_CALLS, TWO_LIMITS
+from hooks import ALL_METHODS, EVERY_ATTEMPT, REFUNDING, TWO_CALLS, TWO_LIMITS
 from passwords import RIGHT, WRONG
 from programs import NAME_IN_OUTAGE
 from tools import TARGET
@@ -76,6 +76,15 @@ def test_middleware_with_a_refund_counts_30_failures(user, compared):
     user.repeat(35, WRONG)
     assert user.log_in(RIGHT) == DENIED
     assert compared.count(WRONG) == 30
+
+
+@each_of(ALL_METHODS)
+def test_forged_preflights_get_30_guesses_at_a_route_for_all_methods_and_lock_nobody_out(hook, user, compared):
+    link = hook.path.replace("/api", "/link")
+    user.forge_preflights(35, link, WRONG)
+    assert user.forge_preflights(1, link, RIGHT) == [REJECTED]
+    assert compared == [WRONG] * 30
+    assert user.log_in(RIGHT) == WELCOME
 
 
 def mails_sent(user, count):

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from http.client import HTTPConnection
 from ipaddress import IPv4Address
+from urllib.parse import urlencode
 
 import pytest
 from hooks import Hook, Message
@@ -13,6 +14,7 @@ from passwords import Passwords
 
 WELCOME, REJECTED, DENIED = "welcome", "rejected", "denied"
 TIMEOUT_S = 120
+PREFLIGHT = {"origin": "https://app.example", "access-control-request-method": "POST"}
 _numbers = itertools.count(1)
 
 
@@ -40,6 +42,11 @@ class User:
     def log_in(self, password: str, name: object = "ada") -> str:
         return self.send(self.hook.path, self.hook.encode(name, password))
 
+    def forge_preflights(self, count: int, path: str, password: str) -> list[str]:
+        """A preflight has neither a body nor credentials, so the password goes into its query."""
+        target = f"{path}?{urlencode({'password': password})}"
+        return [self.send(target, (PREFLIGHT, ""), "OPTIONS") for _ in range(count)]
+
     def repeat(self, count: int, password: str, name: str = "ada") -> list[str]:
         return [self.log_in(password, name) for _ in range(count)]
 
@@ -57,13 +64,13 @@ class User:
                 time.sleep(0.1)
         return sorted(login.result() for login in logins)
 
-    def send(self, path: str, message: Message) -> str:
+    def send(self, path: str, message: Message, method: str = "POST") -> str:
         headers, body = message
         source = self.address
         if self.hook.is_behind_proxy:
             source, headers = "127.0.0.1", {**headers, "x-forwarded-for": f"{new_address()}, {self.address}"}
         with closing(HTTPConnection("127.0.0.1", next(self._ports), TIMEOUT_S, (source, 0))) as connection:
-            connection.request("POST", path, body.encode(), headers)
+            connection.request(method, path, body.encode(), headers)
             response = connection.getresponse()
             text = response.getheader("location") or response.read().decode()
         self.last_text = text

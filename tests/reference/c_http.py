@@ -89,8 +89,8 @@ class CaseWriter:
         policies = self.array("struct vector_policy", [policy(made) for made in limit["policies"]])
         style, status = STYLES[limit.get("fields", "standard")], limit.get("saturated_status", 429)
         made = decision(limit["decision"]) if limit["decision"] else NOT_ASKED
-        degraded = int("degraded" in (limit["decision"] or {}))
-        return f"{{{policies}, {self.texts(limit.get('names', []))}, {style}, {status}u, {{{made}}}, {degraded}u}}"
+        flags = sum(bit for name, bit in (("degraded", 1), ("blocked", 16)) if (limit["decision"] or {}).get(name))
+        return f"{{{policies}, {self.texts(limit.get('names', []))}, {style}, {status}u, {{{made}}}, {flags}u}}"
 
     def answer(self):
         limits = self.array("struct vector_http_limit", [self.limit(limit) for limit in self.data.get("limits", [])])

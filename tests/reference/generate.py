@@ -68,7 +68,7 @@ def outputs():
         files, saved, waiting, quota, over_http, pauses, strings, calendar_http, places, lease, buckets
     )
     texts[VECTORS / "index.json"] = json.dumps(index, indent=1) + "\n"
-    texts[TESTS / "data" / "swap-format-1.json"] = swap_format.fixture()
+    texts[TESTS / "data" / "swap-format.json"] = swap_format.fixture()
     return texts
 
 

@@ -1,13 +1,13 @@
 """Saved limiters as bytes, versions 1 to 3, as docs/internals/saved-format.md describes them.
 
 A row is (key, clock, states, blocked): the key as identity.row_key returns it, and the states as algorithms.py
-stores them. Bytes that `encode` cannot have written are damaged, also if their checksum is right.
+stores them. `encode` writes the newest version, and `decode` reads all. Bytes that no limiter can have saved are
+damaged, also if their checksum is right.
 """
 
 import hashlib
 
 import window_code
-from algorithms import total
 from identity import DIGEST, LONGEST_WHOLE_KEY, PARTS
 from policy import FIELDS, MAX_BUCKET_UNITS, MAX_NOW_MS, MAX_U32, judge_config
 from refusal import DAMAGED, NEWER_VERSION, Refused
@@ -36,18 +36,9 @@ def full_level(policy: dict) -> int:
     return policy["capacity"] * policy["refill_period_ms"]
 
 
-def is_overused(policy: dict, state: int | tuple) -> bool:
-    if policy["algorithm"] == "token_bucket":
-        return state < 0
-    return (total(state) if isinstance(state, tuple) else state) > policy["limit"]
-
-
 def encode(policies, rows):
     """Returns the bytes of a limiter, its rows in the order of their keys."""
-    version = 2 if any(blocked or any(map(is_overused, policies, states)) for _, _, states, blocked in rows) else 1
-    if any(map(window_code.encode, policies)):
-        version = 3
-    out = bytes([version]) + number(len(policies))
+    out = bytes([NEWEST_VERSION]) + number(len(policies))
     for policy in policies:
         code = window_code.encode(policy)
         written = {**policy, "window_ms": code} if code else policy
@@ -55,15 +46,18 @@ def encode(policies, rows):
         out += bytes([ALGORITHM_BYTES[policy["algorithm"]]]) + b"".join(numbers)
     out += number(len(rows))
     for (kind, key), clock, states, blocked in sorted(rows):
-        out += bytes([kind]) + number(len(key)) + key + number(clock)
-        if version >= 2:
-            out += bytes([blocked])
-        out += b"".join(encode_state(policy, state, version) for policy, state in zip(policies, states))
+        out += bytes([kind]) + number(len(key)) + key + encode_row(policies, clock, states, blocked)
     return out + checksum(out)
 
 
-def encode_state(policy: dict, state: int | tuple, version: int) -> bytes:
-    if policy["algorithm"] == "token_bucket" and version >= 2:
+def encode_row(policies: list[dict], clock: int, states: list, blocked: bool) -> bytes:
+    """Returns the state of a key: its time, its flags, and the state of each policy."""
+    encoded = (encode_state(policy, state) for policy, state in zip(policies, states, strict=True))
+    return number(clock) + bytes([blocked]) + b"".join(encoded)
+
+
+def encode_state(policy: dict, state: int | tuple) -> bytes:
+    if policy["algorithm"] == "token_bucket":
         return number(full_level(policy) - state)
     return encode_log(state) if isinstance(state, tuple) else number(state)
 

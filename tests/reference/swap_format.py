@@ -17,6 +17,7 @@ from vector_file import case_text
 START_MS = 1_767_225_600_000
 MARGIN_MS = 300_000
 EMPTY = "00"
+RECORD_VERSION = 2
 
 
 def storage_key(name: str, policies: list[dict], key: dict) -> str:
@@ -35,12 +36,7 @@ def storage_key(name: str, policies: list[dict], key: dict) -> str:
 def record(policies: list[dict], row: Row | None) -> str:
     if row is None:
         return EMPTY
-    version = 2 if row.blocked or any(map(saved.is_overused, policies, row.states)) else 1
-    data = bytes([version]) + saved.number(row.clock)
-    if version == 2:
-        data += bytes([row.blocked])
-    states = (saved.encode_state(policy, state, version) for policy, state in zip(policies, row.states, strict=True))
-    return (data + b"".join(states)).hex()
+    return (bytes([RECORD_VERSION]) + saved.encode_row(policies, row.clock, row.states, row.blocked)).hex()
 
 
 class Case:
@@ -150,7 +146,7 @@ def key_cases() -> list[Case]:
 
 def value_cases() -> list[Case]:
     fixed = RateCase("A fixed window expires with its window, and a denial writes nothing.", "api", "3/minute")
-    bucket = RateCase("A bucket stores its level, or in debt its deficit.", "api", "bucket 10 + 1/second")
+    bucket = RateCase("A bucket stores its deficit, also in debt.", "api", "bucket 10 + 1/second")
     sliding = RateCase("A sliding window stores its grants.", "api", "sliding 3/minute")
     stack = RateCase("A stack has one value.", "api", "2/second; bucket 5 + 1/minute; sliding 9/hour")
     calendar = RateCase("Calendars and steps enter the digest.", "api", "100/month; sliding 50/day by hour")

@@ -1,4 +1,4 @@
-"""Compiles the released C programs with their own headers and with today's, and runs them with today's library."""
+"""Compiles the C programs, which name each function, field and constant of the header, and runs them."""
 
 import os
 import subprocess
@@ -10,38 +10,22 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
-RELEASES = [
-    HERE / "c",
-    HERE / "c/sharing",
-    HERE / "c/quotas",
-    HERE / "c/usage",
-    HERE / "c/open",
-    HERE / "c/concurrency",
-    HERE / "c/log",
-]
-FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic", "-Wno-deprecated-declarations"]
+FLAGS = ["-std=c11", "-Wall", "-Wextra", "-Werror", "-pedantic"]
 LIBRARY, SONAME = "libratelimit.so", "libratelimit.so.0"
 if sys.platform == "darwin":
     LIBRARY, SONAME = "libratelimit.dylib", "libratelimit.0.dylib"
 
 
 class Released(unittest.TestCase):
-    def run_with(self, source: Path, header: Path) -> None:
-        with self.subTest(source=source), tempfile.TemporaryDirectory() as folder:
-            # The name by which released programs load the library.
-            library, program = Path(folder, SONAME), Path(folder, "program")
-            library.symlink_to(BUILT / LIBRARY)
-            linked = [library, f"-Wl,-rpath,{folder}", "-o", program]
-            subprocess.run(["cc", *FLAGS, f"-I{header}", source / "program.c", *linked], check=True)
-            self.assertEqual(subprocess.check_output([program], cwd=folder, text=True, timeout=120), "ok\n")
-
-    def test_a_program_compiled_with_the_released_header_runs(self) -> None:
-        for source in RELEASES:
-            self.run_with(source, source)
-
-    def test_a_released_program_compiles_with_the_header_of_today(self) -> None:
-        for source in RELEASES:
-            self.run_with(source, ROOT / "include")
+    def test_each_program_compiles_and_runs(self) -> None:
+        for name in ("limiter.c", "quotas.c", "stores.c"):
+            with self.subTest(name), tempfile.TemporaryDirectory() as folder:
+                # The name by which compiled programs load the library.
+                library, program = Path(folder, SONAME), Path(folder, "program")
+                library.symlink_to(BUILT / LIBRARY)
+                linked = [library, f"-Wl,-rpath,{folder}", "-o", program]
+                subprocess.run(["cc", *FLAGS, f"-I{ROOT / 'include'}", HERE / "c" / name, *linked], check=True)
+                self.assertEqual(subprocess.check_output([program], cwd=folder, text=True, timeout=120), "ok\n")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Runs the command `ratelimit` with every released flag, and compares its output with that of the first release."""
+"""Runs the command `ratelimit` with every documented flag, and compares its output with the files in `command`."""
 
 import json
 import os

@@ -68,7 +68,7 @@ class Request:
     cost: int = 1
     is_skipped: bool = False
     calls: tuple[str, ...] = ()
-    end: Literal["respond", "throw", "stream", "timeout", "cancel", "disconnect", "abort"] = "respond"
+    end: Literal["respond", "throw", "stream", "timeout", "cancel", "disconnect", "abort", "cors"] = "respond"
     status: int = 200
     later_calls: tuple[str, ...] = ()
     """The calls during a stream, or after a timeout, a cancellation or a disconnect."""

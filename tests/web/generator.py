@@ -6,7 +6,7 @@ from random import Random
 from typing import Any
 
 from application import KEYS, Application, Counters, Limit, Request
-from table import NOT_IN_PREFLIGHTS, PREFLIGHT, TOLERATED_IN_PREFLIGHTS
+from preflight_rows import NOT_IN_PREFLIGHTS, PREFLIGHT, TOLERATED_IN_PREFLIGHTS
 
 REQUESTS = 8
 """Per application."""
@@ -32,9 +32,13 @@ def generate(seed: int, traits: Sequence[str]) -> Application:
     targets = [index for index, limit in enumerate(limits) if limit.is_named or index == len(limits) - 1]
     calls = [f"settle {index} {cost}" for index in targets for cost in (0, 0, 1, 3, 7)]
     calls += [f"refund {index}" for index in targets if counters[limits[index].counters].refunds_exactly]
-    calls += [f"reset {index}" for index in targets]
+    calls += [f"reset {index}" for index in targets if resets_exactly(limits[index], limits, counters)]
     calls += ["wait 1800000"] * 2 * len(targets)
     requests = [request_to(dice, calls, traits) for _ in range(REQUESTS)]
+    # It takes several preflights to use up their key.
+    share = dice.choice([0.1, 0.1, 0.1, 0.9])
+    can_refund = all(each.refunds_exactly for each in counters)
+    requests = [like_a_preflight(dice, each, can_refund) if dice.random() < share else each for each in requests]
     return Application(tuple(counters), tuple(limits), tuple(requests))
 
 
@@ -55,6 +59,12 @@ def limit_on(dice: Random, counters: Sequence[Counters], index: int, traits: Seq
         count_preflight=dice.random() < 0.3,
         roll_back=dice.random() < 0.65,
     )
+
+
+def resets_exactly(limit: Limit, limits: Sequence[Limit], counters: Sequence[Counters]) -> bool:
+    """After a reset, another limit's refund finds permits only in its own millisecond. In a store, time is real."""
+    is_shared = sum(each.counters == limit.counters for each in limits) > 1
+    return not (is_shared and counters[limit.counters].store in ("memory", "local"))
 
 
 def request_to(dice: Random, possible_calls: Sequence[str], traits: Sequence[str]) -> Request:
@@ -78,7 +88,7 @@ def request_to(dice: Random, possible_calls: Sequence[str], traits: Sequence[str
         "abort": 8 * can_leave * can_settle,
     }
     end: Any = dice.choices(list(ends), list(ends.values()))[0]
-    request = Request(
+    return Request(
         # Not every server runs the stream of a response to HEAD.
         method=dice.choice(["GET", "POST"] if end in ("stream", "abort") else ["GET", "POST", "HEAD"]),
         user=dice.choice([KEYS[0], KEYS[0], *KEYS, None]),
@@ -89,16 +99,19 @@ def request_to(dice: Random, possible_calls: Sequence[str], traits: Sequence[str
         status=dice.choice([200, 200, 401, 429, 500]),
         later_calls=() if end in ("respond", "throw") else tuple(corrections()),
     )
-    # With an unread body, not every server notices a disconnect.
-    if end not in ("disconnect", "abort") and dice.random() < 0.2:
-        return like_a_preflight(dice, request)
-    return request
 
 
-def like_a_preflight(dice: Random, request: Request) -> Request:
+def like_a_preflight(dice: Random, request: Request, can_refund: bool) -> Request:
     """Returns the request as a CORS preflight, or as a near miss."""
+    # With an unread body, not every server notices a disconnect.
+    if request.end in ("disconnect", "abort"):
+        return request
+    # The CORS answer is outside the limit of a view that the handler calls, but only Django's limits can see that.
+    calls_view = any(call.startswith("view") for call in request.calls)
+    if can_refund and request.end == "respond" and dice.random() < 0.6 and not calls_view:
+        request = replace(request, end="cors")
     lines = [line for line in PREFLIGHT if dice.random() < 0.9]
-    lines += dice.choice(TOLERATED_IN_PREFLIGHTS if dice.random() < 0.6 else NOT_IN_PREFLIGHTS)
+    lines += dice.choice(TOLERATED_IN_PREFLIGHTS if dice.random() < 0.75 else NOT_IN_PREFLIGHTS)
     return replace(request, method="OPTIONS" if dice.random() < 0.9 else request.method, other_lines=tuple(lines))
 
 

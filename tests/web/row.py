@@ -39,5 +39,5 @@ class Row:
     name: str
     limits: Sequence[Limit]
     steps: Sequence[Step | Burst]
-    warnings: Sequence[str] = ()
-    """The codes of all warnings that the steps cause."""
+    warnings: Sequence[str] | None = ()
+    """The codes of all warnings that the steps cause. None: they are not compared."""

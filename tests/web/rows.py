@@ -11,7 +11,7 @@ from row import Burst, Row, Step
 from server import Server
 from table import ROWS
 
-WARNING = re.compile(rf"\b({'|'.join({code for row in ROWS for code in row.warnings})}): ")
+WARNING = re.compile(rf"\b({'|'.join({code for row in ROWS for code in row.warnings or ()})}): ")
 REST_OF_HOUR = re.compile(r"\b(3[45]\d\d|3600)\b")
 
 
@@ -31,7 +31,7 @@ def run_step(server: Server, row: Row, step: Step, traits: Sequence[str]) -> Ite
     yield from compare("body", REST_OF_HOUR.sub("#", body), step.body)
     # Tomcat writes the type without its space.
     yield from compare("content type", re.sub("; ?", "; ", response.content_type).lower(), step.content_type)
-    if "writes_refusals" in traits and step.cache_control:
+    if "writes_refusals" in traits and step.cache_control and status != 200:
         step = replace(step, cache_control="")
     if "no_own_response" in traits and step.cache_control == "" and status != 200:
         step = replace(step, cache_control="no-store")
@@ -60,4 +60,5 @@ def run_row(server: Server, row: Row, traits: Sequence[str]) -> Iterator[str]:
         except (OSError, http.client.HTTPException) as error:
             yield f"step {number}: no answer: {error!r}"
     codes = [found[1] for line in server.new_output().splitlines() if (found := WARNING.search(line))]
-    yield from compare("warnings", codes, list(row.warnings))
+    if row.warnings is not None:
+        yield from compare("warnings", codes, list(row.warnings))

@@ -14,7 +14,7 @@ from server import Server, serve
 
 PER_SERVER = 250
 """Some frameworks search their routes one by one."""
-WARNING = re.compile(r"\b(zero_estimate|shared_counters|refund_failed|duplicate_policy_name|ignored_option): ")
+WARNING = re.compile(r"\b(shared_counters|refund_failed|duplicate_policy_name|ignored_option): ")
 DRY_RUN = re.compile(r'\bdry_run: .*"(.*)".* (?:GET|HEAD|POST|OPTIONS) /?(\S+)')
 EVERY_PATH = ("*", "{*path}")
 """Nest's servers have one route with such a pattern."""

@@ -21,9 +21,9 @@ pub(crate) unsafe fn read<T: Copy>(pointer: *const T, field: &'static str) -> Re
     Ok(unsafe { pointer.read_unaligned() })
 }
 
-/// Copies a struct that begins with its own size. `earlier` has its sizes in earlier headers: fields that such a struct
-/// does not have become 0 or NULL. With any other size this is an error and nothing else is read. `of` is the struct's
-/// name; `field` and `size_field` are the names for errors.
+/// Copies a struct that begins with its own size. When you append a field, list the previous size in `earlier`, so
+/// that compiled programs keep working: the fields that they lack become 0 or NULL. With any other size this is an
+/// error and nothing else is read. `of` is the struct's name; `field` and `size_field` are the names for errors.
 ///
 /// # Safety
 /// A pointer that is not NULL points to as many bytes as the first number there says.

@@ -73,8 +73,8 @@ impl ratelimit_policy {
         Ok(policy)
     }
 
-    /// Returns the calendar or stepped policy, if `refill` holds the code of a window of this length. Released programs
-    /// may leave any other value there.
+    /// Returns the calendar or stepped policy, if `refill` holds the code of a window of this length. The header says
+    /// that other windows ignore `refill`, so any other value is valid there.
     fn coded(self) -> Option<Policy> {
         let policy = self.with_window(self.refill)?;
         let window = policy.window();

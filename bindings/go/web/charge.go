@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"ratelimit"
 )
 
@@ -15,6 +16,10 @@ type charge struct {
 	// shown is the decision as the headers report it.
 	shown      ratelimit.Decision
 	isRefunded bool
+	// isPreflight is whether the key is that of the client's preflights.
+	isPreflight bool
+	// awaitsCORS is true for a preflight that outer code had not answered, and isAnswered once inner code has.
+	awaitsCORS, isAnswered bool
 }
 
 // rollBack releases the permits because an inner limit denied the request, and shows them as remaining.
@@ -45,6 +50,9 @@ func (c *charge) refundIf(test func(status int) bool, status int, release func(c
 		if err := release(context.Background(), c.decision); err != nil {
 			panic(err)
 		}
+		if c.isPreflight {
+			c.forgetIfIdle()
+		}
 	}
 }
 
@@ -56,16 +64,19 @@ func (c *charge) recoverRefund() {
 	}
 }
 
-// deservesRefund returns whether RefundIf accepts the status, and false if it panics.
+// deservesRefund returns whether the status is that of a CORS answer, or RefundIf accepts it without a panic.
 func (c *charge) deservesRefund(status int) bool {
+	if c.isAnswered && status < http.StatusMultipleChoices {
+		return true
+	}
 	defer c.recoverRefund()
-	return c.limit.options.RefundIf(status)
+	return c.limit.options.RefundIf != nil && c.limit.options.RefundIf(status)
 }
 
 // unknownStatus stands for a status that has bypassed our writer.
 const unknownStatus = -1
 
-// revokeRefund charges refunded permits again, unless the final status is known and RefundIf accepts it too.
+// revokeRefund charges refunded permits again, unless the final status is known and deserves the refund too.
 func (c *charge) revokeRefund(status int) {
 	// A limit that failed open took nothing.
 	if !c.isRefunded || c.decision.DecidedBy() == ratelimit.DecidedByNobody {

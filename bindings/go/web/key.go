@@ -1,6 +1,8 @@
 package web
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"net/http"
 	"ratelimit"
@@ -9,13 +11,17 @@ import (
 
 // Key extracts the rate limit key from a request. Create it with [ByIP], [ByHeader], [By] or [All].
 type Key struct {
-	// find returns the parts of the key: one, unless the key comes from All. It returns false if there is no key.
-	find func(*Limit, *http.Request) ([]string, bool)
+	find finder
+	// forInnerLimits finds the key of inner limits that have none. It is nil unless this key declares proxies.
+	forInnerLimits finder
 	// isList is whether the key is a list of parts.
 	isList bool
 	// err reports invalid options. New returns it.
 	err error
 }
+
+// finder returns the parts of a key: one, unless the key comes from All. It returns false if there is no key.
+type finder func(*Limit, *http.Request) ([]string, bool)
 
 // of builds the limiter's key from the extracted parts.
 func (k Key) of(limiter *ratelimit.Limiter, parts []string) ratelimit.Key {
@@ -31,10 +37,19 @@ const seeProxies = `; see "Proxies" in the manual (docs/guides/proxies.md)`
 // Without trusted proxies, that is the remote address of the connection.
 //
 // Start from [ratelimit.DefaultClientOptions]. Behind a proxy, add your platform's setting from "Proxies" in the manual
-// (docs/guides/proxies.md).
+// (docs/guides/proxies.md). Inner limits without a Key use the same proxies.
 func ByIP(options ratelimit.ClientOptions) Key {
 	_, _, err := options.Client("", nil)
-	return Key{err: err, find: func(l *Limit, r *http.Request) ([]string, bool) {
+	key := Key{err: err, find: findAddress(options)}
+	if options.TrustedHops > 0 || len(options.TrustedNetworks) > 0 {
+		options.IPv6Prefix = ratelimit.DefaultClientOptions().IPv6Prefix
+		key.forInnerLimits = findAddress(options)
+	}
+	return key
+}
+
+func findAddress(options ratelimit.ClientOptions) finder {
+	return func(l *Limit, r *http.Request) ([]string, bool) {
 		lines := r.Header.Values(options.ForwardingField)
 		key, isUntrusted, err := options.Client(r.RemoteAddr, lines)
 		if err != nil {
@@ -53,7 +68,7 @@ func ByIP(options ratelimit.ClientOptions) Key {
 			l.warnOfOtherHeader(r, options.ForwardingField)
 		}
 		return []string{key}, true
-	}}
+	}
 }
 
 // warnOfOtherHeader warns if a request has a header that some proxies set in place of the configured one.
@@ -70,12 +85,13 @@ func (l *Limit) warnOfOtherHeader(r *http.Request, configured string) {
 }
 
 // ByHeader keys requests by the first non-empty value of a header, trimmed of spaces. If there is none, the request has
-// no key.
+// no key. For Authorization, Proxy-Authorization and Cookie, the key is that value's SHA-256 in lower-case hexadecimal.
 //
 // Use only values that you have verified: a client that can choose its key can bypass the limit. Repeating the header
 // does not earn a new limit, provided that your authentication reads that same value.
 func ByHeader(name string) Key {
 	canonical := http.CanonicalHeaderKey(name)
+	isCredential := canonical == "Authorization" || canonical == "Proxy-Authorization" || canonical == "Cookie"
 	return Key{find: func(l *Limit, r *http.Request) ([]string, bool) {
 		lines := r.Header[canonical]
 		if canonical == "Host" && lines == nil {
@@ -84,9 +100,14 @@ func ByHeader(name string) Key {
 		}
 		key := ratelimit.HeaderKey(lines)
 		if key == "" {
-			l.warnOfMissingKey("without the header " + name)
+			l.warnOfMissingKey(r, "without the header "+name)
+			return nil, false
 		}
-		return []string{key}, key != ""
+		if isCredential {
+			digest := sha256.Sum256([]byte(key))
+			key = hex.EncodeToString(digest[:])
+		}
+		return []string{key}, true
 	}}
 }
 
@@ -98,7 +119,7 @@ func By(function func(*http.Request) string) Key {
 	return Key{find: func(l *Limit, r *http.Request) ([]string, bool) {
 		key := function(r)
 		if key == "" {
-			l.warnOfMissingKey("for which the key function returns an empty string")
+			l.warnOfMissingKey(r, "for which the key function returns an empty string")
 		}
 		return []string{key}, key != ""
 	}}

@@ -2,12 +2,119 @@ package web
 
 import (
 	"net/http"
+	"ratelimit"
+	"ratelimit/internal"
 	"strings"
 )
 
-// isPreflight returns whether a request is a CORS preflight as browsers send it: without a body or credentials.
+// maxThreads is how many OS threads of one limit may wait for the store. The C library has no asynchronous peek, usage
+// or reset, and without a bound a flood of preflights could exhaust the threads of the process.
+const maxThreads = 64
+
+// countsApart returns whether a request is a preflight that counts under a key of its own.
+func (l *Limit) countsApart(r *http.Request) bool {
+	return r.Method == http.MethodOptions && !l.options.CountPreflight && isPreflight(r)
+}
+
+// decidePreflight returns whether a preflight may pass. If not, it sends the response.
+//
+// Anyone can forge a preflight, so each counts, and is refunded if code inside the limit answers it as CORS.
+func (l *Limit) decidePreflight(w http.ResponseWriter, r *http.Request, e *exchange) bool {
+	decided := l.checkPreflight(r, e)
+	if decided == nil {
+		e.add(l, nil)
+		return true
+	}
+	// Headers that are set already come from outer middleware, and do not show who has answered.
+	decided.awaitsCORS = !hasCORSAnswer(w.Header())
+	e.add(l, decided)
+	if decided.decision.Allowed() {
+		return true
+	}
+	e.deny(l, w.Header(), nil)
+	// After a 429 the browser would not send its request. Outer CORS middleware can complete this response.
+	send(w, r, ratelimit.Response{Status: http.StatusOK, ContentType: "text/plain"})
+	return false
+}
+
+// checkPreflight returns the charge of a preflight, or nil if it is free.
+func (l *Limit) checkPreflight(r *http.Request, e *exchange) *charge {
+	// The application's functions may need a user, which a preflight does not have.
+	defer func() { _ = recover() }()
+	if l.options.DryRun || l.skips(r) {
+		return nil
+	}
+	parts, hasKey := l.findKey(r, e)
+	if !hasKey {
+		return nil
+	}
+	limiter, err := l.view(r)
+	if err != nil {
+		return nil
+	}
+	// A ban stops preflights too. A client that is locked out must still be able to read its 429.
+	if !internal.HasLockout(limiter) {
+		own := l.options.Key.of(limiter, parts)
+		if ban, err := l.peek(own); err == nil && ban.Blocked() {
+			return &charge{limit: l, limiter: limiter, key: own, decision: ban, shown: ban}
+		}
+	}
+	cost := l.cost(r)
+	if cost == 0 {
+		return nil
+	}
+	key := limiter.Parts(append([]string{"preflight"}, parts...)...)
+	decision, err := checkWithoutLockout(key, cost)
+	if err != nil {
+		return nil
+	}
+	// The request that follows may have a row already, or a user with a larger plan.
+	if decision.Kind == ratelimit.Saturated || decision.Kind == ratelimit.ExceedsLimit && l.options.View != nil {
+		return nil
+	}
+	return &charge{limit: l, limiter: limiter, key: key, decision: decision, shown: decision, isPreflight: true}
+}
+
+// checkWithoutLockout checks a preflight's key. A lockout would let one burst stop a browser for long.
+func checkWithoutLockout(key ratelimit.Key, cost uint64) (ratelimit.Decision, error) {
+	decision, err := internal.CheckWithoutLockout(key, cost)
+	return decision.(ratelimit.Decision), err
+}
+
+func (l *Limit) peek(key ratelimit.Key) (ratelimit.Decision, error) {
+	l.threads <- struct{}{}
+	defer func() { <-l.threads }()
+	return key.Peek(1)
+}
+
+// forgetIfIdle frees the place of a refunded preflight's key, which would otherwise count against the store's cap until
+// the next sweep.
+func (c *charge) forgetIfIdle() {
+	if !internal.CapsKeys(c.limiter) {
+		return
+	}
+	c.limit.threads <- struct{}{}
+	defer func() { <-c.limit.threads }()
+	usage, err := c.key.Usage()
+	if err != nil {
+		return
+	}
+	for _, policy := range usage {
+		if policy.Used > 0 || policy.Blocked {
+			return
+		}
+	}
+	c.key.Reset()
+}
+
+// hasCORSAnswer returns whether a response has one of the headers that a browser needs to go on after a preflight.
+func hasCORSAnswer(header http.Header) bool {
+	return len(header["Access-Control-Allow-Methods"]) > 0 || len(header["Access-Control-Allow-Headers"]) > 0
+}
+
+// isPreflight returns whether an OPTIONS request is a preflight as browsers send it: without a body or credentials.
 func isPreflight(r *http.Request) bool {
-	return r.Method == http.MethodOptions && hasHeader(r, "Origin") && hasHeader(r, "Access-Control-Request-Method") &&
+	return hasHeader(r, "Origin") && hasHeader(r, "Access-Control-Request-Method") &&
 		!hasHeader(r, "Cookie") && !hasHeader(r, "Authorization") && !announcesBody(r)
 }
 

@@ -14,6 +14,8 @@ const TIMED_OUT: u32 = 2;
 const BLOCKED: u32 = 4;
 /// The multiplier of `decided_by`, which occupies the bits above the flags.
 const DECIDED_BY: u32 = 8;
+/// Added to the kind of an argument if its key is blocked. It is above the kinds of degraded decisions.
+const BLOCKED_KIND: usize = 16;
 /// Encodes a retry that can never succeed.
 const NEVER: f64 = -1.0;
 /// Bits of an integer that is positive in an `Int32Array`.
@@ -75,7 +77,8 @@ pub(crate) fn read(from: &[f64]) -> Result<Decision> {
     let from: &[f64; DECISION_LENGTH] = from.first_chunk().ok_or_else(|| Failure::bug("a decision is cut short"))?;
     let mut decision = Decision::default();
     // A degraded decision has a higher kind, which also says who made it.
-    let kind = index(from[0]) as usize;
+    let kind = index(from[0]) as usize % BLOCKED_KIND;
+    decision.blocked = index(from[0]) as usize >= BLOCKED_KIND;
     decision.kind = KINDS[kind % KINDS.len()];
     if let Some(by) = (kind / KINDS.len()).checked_sub(1) {
         decision.degraded = true;

@@ -14,7 +14,7 @@ use napi_derive::napi;
 use ratelimit_core::Field;
 use ratelimit_core::http::{
     Address, AttachedLimit, ByIp, ClientOptions, Outcome, Refusal, ResponseParts, Statuses, Terms, TermsOptions,
-    TrustedProxies, header_key, pause_with_backoff_ms, respond,
+    TrustedProxies, credential_key, header_key, pause_with_backoff_ms, respond,
 };
 #[cfg(target_os = "unknown")]
 use wasm_bindgen::prelude::wasm_bindgen;
@@ -53,6 +53,12 @@ impl Engine {
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn header_key(&self, lines: &[u8]) -> Result<Option<String>> {
         Ok(header_key(&unpack(lines)?).map(|key| key.iter().copied().map(char::from).collect()))
+    }
+
+    /// Returns the key for the values of a header that holds a credential.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn credential_key(&self, lines: &[u8]) -> Result<Option<String>> {
+        Ok(header_key(&unpack(lines)?).map(|value| credential_key(&value)))
     }
 
     /// Creates a limit's response settings: its policy names, its header style and the status for a saturated limiter.

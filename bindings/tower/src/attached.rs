@@ -97,7 +97,7 @@ impl Attached {
     /// Returns the decision that a response shows if an inner limit denies the request.
     fn shown_after_inner_denial(&self) -> Option<Decision> {
         let mut decision = self.decision?;
-        let only_counts = matches!(self.limited(), Some(Chosen::Shared(limited)) if limited.only_counts());
+        let only_counts = self.limited().is_some_and(Chosen::only_counts);
         if self.settings.roll_back && !only_counts && decision.decided_by != DecidedBy::Nobody {
             decision.remaining = decision.remaining.saturating_add(decision.cost).min(decision.limit);
         }

@@ -5,6 +5,7 @@ use crate::key::KeyFrom;
 use crate::limited::Limited;
 use crate::service::RateLimit;
 use crate::settings::{BoxError, CostSource, Limit, Picked, Refund, Settings};
+#[cfg(feature = "shared")]
 use crate::shared::SharedLimited;
 use bytes::Bytes;
 use http::request::Parts;
@@ -28,7 +29,7 @@ use tower_layer::Layer;
 /// ones are [rolled back](Self::roll_back).
 ///
 /// If a function for the key, the cost, the limit or `skip` panics, the server closes the connection, unless an outer
-/// layer catches the panic.
+/// layer catches the panic. A CORS preflight passes instead.
 ///
 /// Start with [`from_handle`](Self::from_handle), as [the crate's example](crate) does. [`shared`](Self::shared) also
 /// takes header options, and [`try_choose_shared`](Self::try_choose_shared) selects a limit per request.
@@ -45,6 +46,33 @@ impl RateLimitLayer {
     /// If the name is not valid in a header.
     pub fn from_handle(handle: Handle, key: KeyFrom) -> Result<RateLimitLayer, Error> {
         Ok(RateLimitLayer::shared(SharedLimited::from_handle(handle, &TermsOptions::default())?, key))
+    }
+
+    /// Creates a layer backed by a store that several processes share. Each request awaits the store's decision.
+    #[must_use]
+    pub fn shared(limited: SharedLimited, key: KeyFrom) -> RateLimitLayer {
+        RateLimitLayer::with(Limit::Shared(limited), key)
+    }
+
+    /// Creates a layer that calls `function` to choose a store-backed limit per request, such as one per plan. If it
+    /// returns `None`, the request is not limited.
+    pub fn choose_shared(
+        function: impl Fn(&Parts) -> Option<SharedLimited> + Send + Sync + 'static,
+        key: KeyFrom,
+    ) -> RateLimitLayer {
+        RateLimitLayer::try_choose_shared(move |parts| Ok(function(parts)), key)
+    }
+
+    /// Creates a layer that calls a fallible `function` to choose a store-backed limit per request, such as a view from
+    /// [`SharedLimited::with_limits`]. If it returns `Ok(None)`, the request is not limited.
+    ///
+    /// If it returns an error, the request gets status 500 and outer limits are rolled back. The first error is logged.
+    pub fn try_choose_shared(
+        function: impl Fn(&Parts) -> Result<Option<SharedLimited>, BoxError> + Send + Sync + 'static,
+        key: KeyFrom,
+    ) -> RateLimitLayer {
+        let choose = move |parts: &Parts| Ok(function(parts)?.map_or(Picked::None, Picked::Shared));
+        RateLimitLayer::with(Limit::Chosen(Arc::new(choose)), key)
     }
 
     /// Creates a layer backed by the store at a URL, such as `memory://`, `file:///run/app/limits` or
@@ -64,12 +92,6 @@ impl RateLimitLayer {
     #[must_use]
     pub fn new(limited: Limited, key: KeyFrom) -> RateLimitLayer {
         RateLimitLayer::with(Limit::One(limited), key)
-    }
-
-    /// Creates a layer backed by a store that several processes share. Each request awaits the store's decision.
-    #[must_use]
-    pub fn shared(limited: SharedLimited, key: KeyFrom) -> RateLimitLayer {
-        RateLimitLayer::with(Limit::Shared(limited), key)
     }
 
     /// Creates a layer that calls `function` to choose an in-memory limit per request, such as one per plan. If it
@@ -96,27 +118,6 @@ impl RateLimitLayer {
         RateLimitLayer::with(Limit::Chosen(Arc::new(choose)), key)
     }
 
-    /// Creates a layer that calls `function` to choose a store-backed limit per request, such as one per plan. If it
-    /// returns `None`, the request is not limited.
-    pub fn choose_shared(
-        function: impl Fn(&Parts) -> Option<SharedLimited> + Send + Sync + 'static,
-        key: KeyFrom,
-    ) -> RateLimitLayer {
-        RateLimitLayer::try_choose_shared(move |parts| Ok(function(parts)), key)
-    }
-
-    /// Creates a layer that calls a fallible `function` to choose a store-backed limit per request, such as a view from
-    /// [`SharedLimited::with_limits`]. If it returns `Ok(None)`, the request is not limited.
-    ///
-    /// If it returns an error, the request gets status 500 and outer limits are rolled back. The first error is logged.
-    pub fn try_choose_shared(
-        function: impl Fn(&Parts) -> Result<Option<SharedLimited>, BoxError> + Send + Sync + 'static,
-        key: KeyFrom,
-    ) -> RateLimitLayer {
-        let choose = move |parts: &Parts| Ok(function(parts)?.map_or(Picked::None, Picked::Shared));
-        RateLimitLayer::with(Limit::Chosen(Arc::new(choose)), key)
-    }
-
     pub(crate) fn with(limit: Limit, key: KeyFrom) -> RateLimitLayer {
         RateLimitLayer(Arc::new(Settings::new(limit, key)))
     }
@@ -136,8 +137,7 @@ impl RateLimitLayer {
 
     /// Sets how many permits a request costs. The default is 1.
     ///
-    /// A store that [only counts](crate::SharedLimiter::only_counts) takes one permit for each request, whatever its
-    /// cost. The layer then logs a warning.
+    /// An increment function takes one permit for each request, whatever its cost. The layer then logs a warning.
     ///
     /// # Errors
     /// If the cost is not in `1 ..= 2^32-1`.
@@ -165,16 +165,9 @@ impl RateLimitLayer {
         self.set_callback(|settings| settings.skip = Some(Arc::new(function)))
     }
 
-    /// Sets whether CORS preflight requests are limited. By default they pass for free, because browsers send them
-    /// automatically and a page's script cannot see why one was denied.
-    ///
-    /// A request whose headers announce a body, or that has `Cookie` or `Authorization`, always counts. Set
-    /// this if a handler takes all methods and acts on the URL or on other headers, such as an API key. An empty header
-    /// is treated as absent, and every line of a repeated header is checked.
-    ///
-    /// HTTP/2 can send a body that no header announces. Such a request counts if its body has the type that axum,
-    /// tonic or hyper gives it. With another body type, or over HTTP/3, it passes as a preflight, so set this option if
-    /// a handler there reads a body that has no `Content-Type`.
+    /// Sets whether CORS preflights count like other requests. By default they have a counter of their own, and are
+    /// free if they have no key or one of your functions fails: see "Preflights" in the manual
+    /// (`docs/reference/http.md`).
     #[must_use]
     pub fn count_preflight(self, count_preflight: bool) -> RateLimitLayer {
         self.set(|settings| settings.count_preflight = count_preflight)
@@ -238,21 +231,21 @@ impl RateLimitLayer {
     ///
     /// The headers show the decision before the refund. If `function` panics, a warning is logged and nothing is
     /// refunded. There is no refund either if the inner service returns an error, or if the client disconnects before
-    /// the response. A store that [only counts](crate::SharedLimiter::only_counts) cannot refund, which logs a warning.
+    /// the response. An increment function cannot refund, which logs a warning.
     ///
     /// The refund starts before the response is sent. If the limiter has a lockout, the response also waits for the
     /// refund to finish, at most for the store's deadline. Otherwise the client's next request could arrive first, be
     /// denied, and start the lockout.
     #[must_use]
     pub fn refund_if(self, function: impl Fn(StatusCode) -> bool + Send + Sync + 'static) -> RateLimitLayer {
-        self.set(|settings| settings.refund = Refund::Function(Arc::new(function)))
+        self.set(|settings| settings.refund = Some(Refund::Function(Arc::new(function))))
     }
 
     /// Refunds a request if its response status is in `statuses`. The rules of [`refund_if`](Self::refund_if) apply: for
     /// gRPC, the HTTP equivalent of a `grpc-status` header must be in `statuses` too, and trailers are not seen.
     #[must_use]
     pub fn refund_statuses(self, statuses: Statuses) -> RateLimitLayer {
-        self.set(|settings| settings.refund = Refund::Statuses(statuses))
+        self.set(|settings| settings.refund = Some(Refund::Statuses(statuses)))
     }
 }
 

@@ -2,10 +2,10 @@
 
 use crate::attached::Attached;
 use crate::body::RefusalBody;
-use crate::charge::{Charge, decide, decide_async, denial_response, error_response, skip};
+use crate::charge::{Charge, PendingRefund, decide, decide_async, denial_response, error_response, skip};
 use crate::key::BoxFuture;
+use crate::preflight;
 use crate::settings::{Picked, Settings};
-use crate::shared::PendingRefund;
 use http::request::Parts;
 use http::{Request, Response};
 use pin_project_lite::pin_project;
@@ -52,16 +52,19 @@ where
 
     fn call(&mut self, mut request: Request<A>) -> Self::Future {
         let settings = &self.settings;
+        if settings.counts_apart(&request) {
+            return self.call_with_preflight(request);
+        }
         if settings.has_callbacks {
             return self.call_with_callbacks(request);
         }
         // Only callbacks need the request's parts. Splitting and rejoining the request would move it twice.
         let outer = Attached::outer(request.extensions_mut());
-        let charge = if settings.exempts(&request) {
-            skip(settings, Picked::default(), outer)
-        } else {
+        let charge = if settings.enabled {
             let key = settings.key_of(request.headers(), request.extensions());
             decide(settings, Picked::default(), key, None, outer)
+        } else {
+            skip(settings, Picked::default(), outer)
         };
         if charge.is_denied {
             return ResponseFuture::denied(denial_response(&charge, &request.into_parts().0));
@@ -82,11 +85,10 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         B: RefusalBody,
     {
         let settings = &self.settings;
-        let is_exempt = settings.exempts(&request);
         let (mut parts, body) = request.into_parts();
         let outer = Attached::outer(&mut parts.extensions);
         // Do not choose a limit for a skipped request: the callback may need something that the request lacks.
-        let skips = is_exempt || settings.skips(&parts);
+        let skips = !settings.enabled || settings.skips(&parts);
         let Some(picked) = (if skips { Some(Picked::default()) } else { settings.pick(&parts) }) else {
             return ResponseFuture::denied(error_response(settings, outer));
         };
@@ -110,7 +112,7 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         &mut self,
         picked: Picked,
         outer: Option<Arc<Attached>>,
-        mut parts: Parts,
+        parts: Parts,
         body: A,
     ) -> ResponseFuture<S::Future, B, S::Error>
     where
@@ -119,21 +121,54 @@ impl<S: Clone + Send + 'static> RateLimit<S> {
         A: Send + 'static,
         B: RefusalBody,
     {
-        // Move the service that was polled ready into the future. Its clone is not ready yet.
-        let clone = self.inner.clone();
-        let mut inner = std::mem::replace(&mut self.inner, clone);
+        let inner = self.take_ready();
         let settings = Arc::clone(&self.settings);
         let later = async move {
             let key = settings.key_async(&parts).await;
             let charge = decide_async(&settings, picked, key, &parts, outer).await;
-            if charge.is_denied {
-                return State::Denied { response: Some(denial_response(&charge, &parts)) };
-            }
-            charge.attached.pass_on(&mut parts.extensions);
-            State::Passing { inner: inner.call(Request::from_parts(parts, body)), charge }
+            proceed(inner, charge, parts, body)
         };
         ResponseFuture { state: State::Deciding { later: Box::pin(later) } }
     }
+
+    #[cold]
+    fn call_with_preflight<A, B>(&mut self, request: Request<A>) -> ResponseFuture<S::Future, B, S::Error>
+    where
+        S: Service<Request<A>, Response = Response<B>>,
+        S::Future: Send,
+        A: Send + 'static,
+        B: RefusalBody,
+    {
+        let inner = self.take_ready();
+        let settings = Arc::clone(&self.settings);
+        let (mut parts, body) = request.into_parts();
+        let outer = Attached::outer(&mut parts.extensions);
+        let later = async move {
+            let charge = preflight::decide(&settings, &parts, outer).await;
+            proceed(inner, charge, parts, body)
+        };
+        ResponseFuture { state: State::Deciding { later: Box::pin(later) } }
+    }
+
+    /// Takes the service that was polled ready, for a future. The clone that replaces it is not ready yet.
+    fn take_ready(&mut self) -> S {
+        let clone = self.inner.clone();
+        std::mem::replace(&mut self.inner, clone)
+    }
+}
+
+/// Denies a request whose decision was awaited, or passes it to the inner service.
+#[inline]
+fn proceed<S, A, B>(mut inner: S, charge: Charge, mut parts: Parts, body: A) -> State<S::Future, B, S::Error>
+where
+    S: Service<Request<A>, Response = Response<B>>,
+    B: RefusalBody,
+{
+    if charge.is_denied {
+        return State::Denied { response: Some(denial_response(&charge, &parts)) };
+    }
+    charge.attached.pass_on(&mut parts.extensions);
+    State::Passing { inner: inner.call(Request::from_parts(parts, body)), charge }
 }
 
 pin_project! {

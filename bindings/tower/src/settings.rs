@@ -7,6 +7,7 @@ use crate::grpc;
 use crate::key::{KeyFrom, RequestKey};
 use crate::limited::Limited;
 use crate::preflight::is_preflight;
+#[cfg(feature = "shared")]
 use crate::shared::SharedLimited;
 use crate::warning::Warned;
 use bytes::Bytes;
@@ -42,7 +43,7 @@ pub(crate) struct Settings {
     pub(crate) on_denied: Option<Arc<OnDenied>>,
     /// None: the request passes with a warning.
     pub(crate) on_missing_key: Option<OnMissingKey>,
-    pub(crate) refund: Refund,
+    pub(crate) refund: Option<Refund>,
     pub(crate) roll_back: bool,
     pub(crate) count_preflight: bool,
     pub(crate) enabled: bool,
@@ -58,6 +59,7 @@ pub(crate) struct Settings {
 #[derive(Clone)]
 pub(crate) enum Limit {
     One(Limited),
+    #[cfg(feature = "shared")]
     Shared(SharedLimited),
     #[cfg(feature = "shared")]
     Concurrency(ConcurrencyLimited),
@@ -71,6 +73,7 @@ pub(crate) enum Picked {
     #[default]
     None,
     Memory(Limited),
+    #[cfg(feature = "shared")]
     Shared(SharedLimited),
     #[cfg(feature = "shared")]
     Concurrency(ConcurrencyLimited),
@@ -80,6 +83,7 @@ pub(crate) enum Picked {
 #[derive(Clone, Copy)]
 pub(crate) enum Chosen<'a> {
     Memory(&'a Limited),
+    #[cfg(feature = "shared")]
     Shared(&'a SharedLimited),
     #[cfg(feature = "shared")]
     Concurrency(&'a ConcurrencyLimited),
@@ -89,6 +93,7 @@ impl<'a> Chosen<'a> {
     pub(crate) fn terms(self) -> &'a Terms {
         match self {
             Chosen::Memory(limited) => limited.terms(),
+            #[cfg(feature = "shared")]
             Chosen::Shared(limited) => limited.terms(),
             #[cfg(feature = "shared")]
             Chosen::Concurrency(limited) => &limited.0.terms,
@@ -99,6 +104,7 @@ impl<'a> Chosen<'a> {
     pub(crate) fn name(self, decision: Option<&Decision>) -> &'a str {
         let names = match self {
             Chosen::Memory(limited) => limited.names(),
+            #[cfg(feature = "shared")]
             Chosen::Shared(limited) => limited.names(),
             #[cfg(feature = "shared")]
             Chosen::Concurrency(limited) => &limited.0.options.names,
@@ -106,21 +112,36 @@ impl<'a> Chosen<'a> {
         names.get(decision.map_or(0, |decision| decision.policy.into())).map_or("default", String::as_str)
     }
 
-    /// Returns whether both are known to share their counters.
-    pub(crate) fn shares_counters(self, other: Chosen<'_>) -> bool {
-        match (self.member(), other.member(), self, other) {
-            (Some(own), Some(its), ..) => own.shares_counts_with(&its),
-            (.., Chosen::Shared(own), Chosen::Shared(its)) => own.has_same_origin(its),
+    /// Returns whether the limit's store is increment-only: each request costs one permit and cannot be refunded.
+    pub(crate) fn only_counts(self) -> bool {
+        match self {
+            #[cfg(feature = "shared")]
+            Chosen::Shared(limited) => limited.only_counts(),
             _ => false,
         }
     }
 
-    fn member(self) -> Option<Member> {
+    /// Returns whether a check has to be awaited.
+    fn is_async(self) -> bool {
         match self {
-            Chosen::Memory(limited) => Some(limited.member()),
+            #[cfg(feature = "shared")]
+            Chosen::Shared(limited) => !limited.is_in_memory(),
+            _ => false,
+        }
+    }
+
+    /// Returns whether both are known to share their counters.
+    pub(crate) fn shares_counters(self, other: Chosen<'_>) -> bool {
+        self.member().shares_counts_with(&other.member())
+    }
+
+    pub(crate) fn member(self) -> Member {
+        match self {
+            Chosen::Memory(limited) => limited.member(),
+            #[cfg(feature = "shared")]
             Chosen::Shared(limited) => limited.member(),
             #[cfg(feature = "shared")]
-            Chosen::Concurrency(limited) => Some(limited.0.jobs.handle().member()),
+            Chosen::Concurrency(limited) => limited.0.jobs.handle().member(),
         }
     }
 }
@@ -142,6 +163,7 @@ impl Settings {
         let has_callbacks = key.has_callbacks()
             || match &limit {
                 Limit::One(_) => false,
+                #[cfg(feature = "shared")]
                 Limit::Shared(limited) => !limited.is_in_memory(),
                 #[cfg(feature = "shared")]
                 Limit::Concurrency(_) => true,
@@ -156,7 +178,7 @@ impl Settings {
             dry_run_reports: DryRun::default(),
             on_denied: None,
             on_missing_key: None,
-            refund: Refund::Statuses(Statuses::default()),
+            refund: None,
             roll_back: true,
             count_preflight: false,
             enabled: true,
@@ -169,9 +191,9 @@ impl Settings {
         }
     }
 
-    /// Returns whether a request is exempt because the layer is disabled or it is a free preflight.
-    pub(crate) fn exempts<A: 'static>(&self, request: &Request<A>) -> bool {
-        !self.enabled || !self.count_preflight && is_preflight(request)
+    /// Returns whether a request is a preflight that counts under a key of its own.
+    pub(crate) fn counts_apart<A: 'static>(&self, request: &Request<A>) -> bool {
+        is_preflight(request) && !self.count_preflight && self.enabled
     }
 
     /// Returns whether the `skip` callback exempts a request.
@@ -220,12 +242,16 @@ impl Settings {
 
     /// Warns about options that the limit's store does not support.
     pub(crate) fn warn_of_ignored_options(&self, picked: &Picked) {
-        let only_counts = matches!(self.picked(picked), Some(Chosen::Shared(limited)) if limited.only_counts());
+        let only_counts = self.picked(picked).is_some_and(Chosen::only_counts);
         if !(only_counts && self.enabled && self.warned_of_option.is_due()) {
             return;
         }
         let has_cost = !matches!(self.cost, CostSource::Fixed(NonZeroU32::MIN));
-        let has_refund = !matches!(&self.refund, Refund::Statuses(statuses) if *statuses == Statuses::default());
+        let has_refund = match &self.refund {
+            Some(Refund::Statuses(statuses)) => *statuses != Statuses::default(),
+            Some(Refund::Function(_)) => true,
+            None => false,
+        };
         let ignored = match (has_cost, has_refund) {
             (true, true) => "cost and refund_if",
             (true, false) => "cost",
@@ -250,10 +276,24 @@ impl Settings {
         choose(parts).map_err(warn).ok().or_else(|| self.dry_run.then_some(Picked::None))
     }
 
+    /// Picks the limit of a preflight. An error is not logged: the callback may need a user, which a preflight lacks.
+    pub(crate) fn pick_quietly(&self, parts: &Parts) -> Option<Picked> {
+        match &self.limit {
+            Limit::Chosen(choose) => choose(parts).ok(),
+            _ => Some(Picked::None),
+        }
+    }
+
+    /// Returns whether a callback chooses the limit of each request.
+    pub(crate) fn has_plans(&self) -> bool {
+        matches!(self.limit, Limit::Chosen(_))
+    }
+
     /// Returns what was picked; none if the request has no limit.
     pub(crate) fn picked<'a>(&'a self, picked: &'a Picked) -> Option<Chosen<'a>> {
         match (picked, &self.limit) {
             (Picked::Memory(limited), _) | (Picked::None, Limit::One(limited)) => Some(Chosen::Memory(limited)),
+            #[cfg(feature = "shared")]
             (Picked::Shared(limited), _) | (Picked::None, Limit::Shared(limited)) => Some(Chosen::Shared(limited)),
             #[cfg(feature = "shared")]
             (Picked::Concurrency(limited), _) | (Picked::None, Limit::Concurrency(limited)) => {
@@ -265,7 +305,7 @@ impl Settings {
 
     /// Returns whether the key or the decision has to be awaited.
     pub(crate) fn is_async(&self, picked: &Picked) -> bool {
-        self.key.is_async() || matches!(self.picked(picked), Some(Chosen::Shared(limited)) if !limited.is_in_memory())
+        self.key.is_async() || self.picked(picked).is_some_and(Chosen::is_async)
     }
 
     /// Returns the cost of a request; none if it is free. The parts are needed only if a function computes it.
@@ -290,10 +330,11 @@ impl Settings {
 
     fn refunds_status(&self, status: StatusCode) -> bool {
         match &self.refund {
-            Refund::Function(function) => catch_unwind(AssertUnwindSafe(|| function(status)))
+            Some(Refund::Function(function)) => catch_unwind(AssertUnwindSafe(|| function(status)))
                 .inspect_err(|_| self.warned_of_refund.warn(REFUND_PANICKED))
                 .unwrap_or(false),
-            Refund::Statuses(statuses) => statuses.refunds(Outcome::Status(status.as_u16())),
+            Some(Refund::Statuses(statuses)) => statuses.refunds(Outcome::Status(status.as_u16())),
+            None => false,
         }
     }
 }

@@ -1,103 +1,57 @@
 //! Limits that several processes share.
 
-use crate::key::{BoxFuture, RequestKey};
+use crate::charge::PendingRefund;
+use crate::key::RequestKey;
 use crate::limited::terms_of;
-use crate::warning::Warned;
-use ratelimit_core::driver::Member;
+use crate::preflight::forget_if_idle;
+use crate::warning::{Warned, warn};
+use ratelimit_any::{CallError, Handle, Pending};
+use ratelimit_core::driver::{Capabilities, Member};
 use ratelimit_core::http::{Outcome, Terms, TermsOptions};
-use ratelimit_core::{Decision, Error, Field, Policy};
+use ratelimit_core::{AsKey, Decision, Error, Field};
 use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::task::{Context, Waker};
+use std::time::Duration;
 
 const NO_RUNTIME: &str = "refund_failed: a refund to a store needs a task of its own; run the server on tokio";
 
-/// A refund in flight that its response waits for.
-pub(crate) type PendingRefund = BoxFuture<'static, ()>;
-
-/// A limiter whose counters several processes share. `ratelimit_any::Handle` implements it.
-///
-/// Implementations handle store failures themselves: a check always produces a decision, and a refund reports no error.
-pub trait SharedLimiter: Send + Sync + 'static {
-    /// Returns the policies. A decision's `policy` is an index into them, and they must not change.
-    fn policies(&self) -> &[Policy];
-
-    /// Takes `cost` permits for `key` if all are available, and returns the decision.
-    fn check<'a>(&'a self, key: &'a RequestKey, cost: NonZeroU32) -> BoxFuture<'a, Decision>;
-
-    /// Refunds the permits of a decision that `check` returned for the same key.
-    fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()>;
-
-    /// Rolls back a decision because an inner limit denied the request. Unlike a refund, it should not subtract what a
-    /// bucket has refilled since. The default calls `refund`.
-    fn undo<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
-        self.refund(key, decision)
-    }
-
-    /// Returns a limiter that shares these counters but applies the given policy string.
-    ///
-    /// # Errors
-    /// If the policy string is incompatible with the policies. The default implementation always fails.
-    fn view(&self, limits: &str) -> Result<Arc<dyn SharedLimiter>, Error> {
-        Err(no_views(limits))
-    }
-
-    /// Returns whether the store is increment-only: each request costs one permit and cannot be refunded.
-    fn only_counts(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the counters are in this process's memory. If so, it must implement `check_in_memory`.
-    #[doc(hidden)]
-    fn is_in_memory(&self) -> bool {
-        false
-    }
-
-    /// Does what `check` does, without a boxed future.
-    #[doc(hidden)]
-    fn check_in_memory(&self, _key: &RequestKey, _cost: NonZeroU32) -> Decision {
-        unreachable!("the limiter is not in memory")
-    }
-
-    /// Returns what identifies the counters of a built-in store.
-    #[doc(hidden)]
-    fn counters(&self) -> Option<Member> {
-        None
-    }
-}
-
-pub(crate) fn no_views(limits: &str) -> Error {
-    Error::malformed(Field::Policies, limits, "in a limiter of its own, because this store has no views")
-}
-
-/// A store-backed limiter with its [`Terms`]: the policy names and headers that responses show. Clones share the
-/// limiter.
+/// A [`Handle`] with its [`Terms`]: the policy names and headers that responses show. Clones share the limiter.
 #[derive(Clone)]
 pub struct SharedLimited(Arc<Inner>);
 
 struct Inner {
-    limiter: Arc<dyn SharedLimiter>,
+    handle: Handle,
     terms: Terms,
     only_counts: bool,
     is_in_memory: bool,
+    caps_keys: bool,
     options: Arc<TermsOptions>,
     warned_of_runtime: Arc<Warned>,
 }
 
 impl SharedLimited {
-    /// Pairs a store-backed limiter with its policy names and header options. For a `Handle`, prefer `from_handle`.
+    /// Pairs a [`Handle`] with its policy names and header options. If `options` has no names, clients see the handle's
+    /// name, or `name-0`, `name-1` and so on for several policies.
     ///
     /// # Errors
     /// If a policy name or `saturated_status` is invalid. The error says which.
-    pub fn new(limiter: Arc<impl SharedLimiter>, options: &TermsOptions) -> Result<SharedLimited, Error> {
-        let terms = terms_of(limiter.policies(), options)?;
+    pub fn from_handle(handle: Handle, options: &TermsOptions) -> Result<SharedLimited, Error> {
+        let (name, mut options) = (handle.name(), options.clone());
+        if options.names.is_empty() && !name.is_empty() {
+            options.names = match handle.policies().len() {
+                1 => vec![name.to_owned()],
+                count => (0..count).map(|index| format!("{name}-{index}")).collect(),
+            };
+        }
         Ok(SharedLimited(Arc::new(Inner {
-            only_counts: limiter.only_counts(),
-            is_in_memory: limiter.is_in_memory(),
-            limiter,
-            terms,
-            options: Arc::new(options.clone()),
+            terms: terms_of(handle.policies(), &options)?,
+            only_counts: handle.capabilities() == Capabilities::OnlyCounts,
+            is_in_memory: !handle.is_shared(),
+            caps_keys: handle.caps_keys(),
+            handle,
+            options: Arc::new(options),
             warned_of_runtime: Arc::default(),
         })))
     }
@@ -108,12 +62,16 @@ impl SharedLimited {
     /// If the policy string is invalid, has different algorithms or windows, or has a bucket that does not fit. Also if
     /// the store does not support views.
     pub fn with_limits(&self, limits: &str) -> Result<SharedLimited, Error> {
-        let limiter = self.0.limiter.view(limits)?;
+        let handle = self.0.handle.with_limits(limits).map_err(|error| match error {
+            CallError::Argument(error) => error,
+            _ => Error::malformed(Field::Policies, limits, "in a limiter of its own, because this store has no views"),
+        })?;
         Ok(SharedLimited(Arc::new(Inner {
-            terms: Terms::new(limiter.policies(), &self.0.options)?,
-            limiter,
+            terms: Terms::new(handle.policies(), &self.0.options)?,
+            handle,
             only_counts: self.0.only_counts,
             is_in_memory: self.0.is_in_memory,
+            caps_keys: self.0.caps_keys,
             options: Arc::clone(&self.0.options),
             warned_of_runtime: Arc::clone(&self.0.warned_of_runtime),
         })))
@@ -129,28 +87,35 @@ impl SharedLimited {
         &self.0.options.names
     }
 
-    pub(crate) fn member(&self) -> Option<Member> {
-        self.0.limiter.counters()
-    }
-
-    /// Returns whether both have the same limiter, or one is a view of the other.
-    pub(crate) fn has_same_origin(&self, other: &SharedLimited) -> bool {
-        Arc::ptr_eq(&self.0.limiter, &other.0.limiter) || Arc::ptr_eq(&self.0.options, &other.0.options)
+    pub(crate) fn member(&self) -> Member {
+        self.0.handle.member()
     }
 
     pub(crate) async fn check(&self, key: &RequestKey, cost: NonZeroU32) -> Decision {
-        self.0.limiter.check(key, cost).await
+        let cost = if self.only_counts() { 1 } else { cost.get().into() };
+        // Fails only for a cost that the store does not support.
+        self.0.handle.check_cost(key, cost).await.unwrap_or_default()
+    }
+
+    pub(crate) async fn consume(&self, key: &RequestKey, cost: u64, timeout: Option<Duration>) -> Option<Decision> {
+        self.0.handle.consume(key, cost, timeout).await.ok()
+    }
+
+    pub(crate) async fn peek(&self, key: &RequestKey) -> Option<Decision> {
+        self.0.handle.peek(key).await.ok()
     }
 
     /// Checks a limiter that [is in memory](Self::is_in_memory), which spares the request a boxed future of its own.
     pub(crate) fn check_in_memory(&self, key: &RequestKey, cost: NonZeroU32) -> Decision {
-        self.0.limiter.check_in_memory(key, cost)
+        // A check in memory does not block, and a cost that is not 0 is in range.
+        self.0.handle.check_cost(key, cost.get().into()).wait().unwrap_or_default()
     }
 
     pub(crate) fn is_in_memory(&self) -> bool {
         self.0.is_in_memory
     }
 
+    /// Returns whether the store is increment-only: each request costs one permit and cannot be refunded.
     pub(crate) fn only_counts(&self) -> bool {
         self.0.only_counts
     }
@@ -169,17 +134,47 @@ impl SharedLimited {
         if self.only_counts() {
             return None;
         }
-        let (shared, key, decision) = (self.clone(), key.clone(), *decision);
-        let mut refund = Box::pin(async move {
-            match outcome {
-                Outcome::RefusedWithin => shared.0.limiter.undo(&key, &decision).await,
-                _ => shared.0.limiter.refund(&key, &decision).await,
-            }
+        self.finish(self.release(key, decision, outcome), || !is_dry_run && self.has_lockout())
+    }
+
+    /// Refunds or rolls back a preflight. If the store caps its keys, the response waits until the key's place is free.
+    pub(crate) fn refund_preflight(
+        &self,
+        key: &RequestKey,
+        decision: &Decision,
+        outcome: Outcome,
+    ) -> Option<PendingRefund> {
+        if !self.0.caps_keys {
+            return self.refund(key, decision, outcome, false);
+        }
+        let release = self.release(key, decision, outcome);
+        let (limited, key) = (self.clone(), key.clone());
+        let refund = Box::pin(async move {
+            release.await;
+            forget_if_idle(&limited.0.handle, &key).await;
         });
+        self.finish(refund, || true)
+    }
+
+    fn release(&self, key: &RequestKey, decision: &Decision, outcome: Outcome) -> PendingRefund {
+        let pending: Pending<_> = match outcome {
+            // Unlike a refund, a rollback does not subtract what a bucket has refilled since.
+            Outcome::RefusedWithin => self.0.handle.start_undo(key.as_key(), decision, None).into(),
+            _ => self.0.handle.refund(key, decision),
+        };
+        Box::pin(async {
+            if let Err(error) = pending.await {
+                warn(&format!("refund_failed: the request was not refunded: {error}"));
+            }
+        })
+    }
+
+    /// Runs a refund to its end, in the background if it has to wait. Returns it if the response must wait too.
+    fn finish(&self, mut refund: PendingRefund, holds_response: impl FnOnce() -> bool) -> Option<PendingRefund> {
         if refund.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready() {
             return None;
         }
-        match (tokio::runtime::Handle::try_current(), !is_dry_run && self.has_lockout()) {
+        match (tokio::runtime::Handle::try_current(), holds_response()) {
             (Ok(runtime), true) => {
                 // As a task, it also finishes if the response is dropped.
                 let task = runtime.spawn(refund);
@@ -193,12 +188,12 @@ impl SharedLimited {
     }
 
     fn has_lockout(&self) -> bool {
-        matches!(self.member(), Some(Member::Stored(store)) if store.settings().lockout_ms.is_some())
+        self.member().has_lockout()
     }
 }
 
 impl fmt::Debug for SharedLimited {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("SharedLimited").field(&self.0.limiter.policies()).finish()
+        f.debug_tuple("SharedLimited").field(&self.0.handle.policies()).finish()
     }
 }

@@ -1,9 +1,11 @@
 //! Keys from a header and from several parts.
 
+use crate::driver::hex;
 use crate::key::Key;
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
+use sha2::{Digest, Sha256};
 
 /// Derives a key from a header: its first non-empty line, trimmed of spaces and tabs. Returns `None` if there is none.
 ///
@@ -18,6 +20,18 @@ use alloc::vec::Vec;
 #[must_use]
 pub fn header_key<'a>(lines: &[&'a [u8]]) -> Option<Cow<'a, [u8]>> {
     lines.iter().map(|line| trim(line, b" \t")).find(|line| !line.is_empty()).map(Cow::Borrowed)
+}
+
+/// Returns the key for the [`header_key`] of `Authorization`, `Proxy-Authorization` or `Cookie`: its SHA-256 in
+/// lower-case hexadecimal, which keeps the credential out of the store.
+///
+/// ```
+/// let key = ratelimit_core::http::credential_key(b"Bearer abc");
+/// assert_eq!(key, "c355dce96c1612880d11940ffdd9014d386c253e0c3652a6cd06a7226f7bd2b6");
+/// ```
+#[must_use]
+pub fn credential_key(value: &[u8]) -> String {
+    hex(&Sha256::digest(value))
 }
 
 /// Returns the warning to log, once per limit, when a request without this header passes unlimited because

@@ -8,7 +8,7 @@ use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// The released form of a policy.
+/// A policy as fields. Users store this form, such as in job queues, so it must stay readable.
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "Policy", rename = "Policy", tag = "algorithm", rename_all = "snake_case", deny_unknown_fields)]
 enum Fields {

@@ -146,7 +146,7 @@ impl Window {
         start_ms..start_ms.saturating_add(self.length_ms())
     }
 
-    /// Returns whether the policy's `window` field holds a code, which older versions cannot read.
+    /// Returns whether the policy's `window` field holds a code for a calendar or steps, instead of a length.
     #[must_use]
     pub const fn is_coded(self) -> bool {
         !matches!(self, Window::Plain { .. })

@@ -97,15 +97,18 @@ impl Quotas for Recorded {
     }
 
     fn charge(&self, key: &Key, cost: u64, now_ms: u64) -> Result<Decision, Failure> {
-        self.on(key, |record| self.0.charge(record, now_ms, cost)).map(plain)
+        let reply = self.on(key, |record| self.0.apply(record, Operation::charge((), cost, Some(now_ms))?, now_ms))?;
+        Ok(plain(reply.decision()))
     }
 
     fn settle(&self, key: &Key, decision: &Decision, cost: u64, now_ms: u64) -> Result<i64, Failure> {
-        self.on(key, |record| self.0.settle(record, &given(decision), now_ms, cost))
+        let operation = Operation::settle((), &given(decision), cost, Some(now_ms));
+        Ok(self.on(key, |record| self.0.apply(record, operation?, now_ms))?.change())
     }
 
     fn block(&self, key: &Key, ms: u64, now_ms: u64) -> Result<Decision, Failure> {
-        self.on(key, |record| self.0.block(record, now_ms, ms)).map(plain)
+        let reply = self.on(key, |record| self.0.apply(record, Operation::block((), ms, Some(now_ms))?, now_ms))?;
+        Ok(plain(reply.decision()))
     }
 
     fn usage(&self, key: &Key, now_ms: u64) -> Result<Vec<Usage>, Failure> {

@@ -1,6 +1,9 @@
-//! Saved limiters: what is restored, and which bytes are refused.
+//! Saved limiters: what is restored, and which bytes are refused. The files in `tests/data/saved` must never change.
 
+use crate::subject::Core;
 use ratelimit_core::{Config, Key, Limiter, ManualClock, Policy, Records, RestoreError};
+use ratelimit_testkit::{Limiter as _, Step, Subject, Way, World, drive_world};
+use serde_json::Value;
 
 fn limiter(text: &str, max_identities: u64) -> Limiter {
     let policies = Policy::parse_stack(text).expect("the text is a limit");
@@ -128,6 +131,27 @@ fn a_limiter_saved_by_version_1_is_restored() {
 }
 
 #[test]
+fn the_frozen_vectors_of_version_1_hold() {
+    let file: Value = serde_json::from_str(include_str!("../../../tests/data/saved/version-1-vectors.json")).unwrap();
+    let cases = file["cases"].as_array().unwrap();
+    assert_eq!(cases.len(), 50);
+    for case in cases {
+        let mut world: World = serde_json::from_value(case.clone()).unwrap();
+        let mut now_ms = 0;
+        for (step, written) in world.steps.iter_mut().zip(case["steps"].as_array().unwrap()) {
+            now_ms = written["now_ms"].as_u64().unwrap_or(now_ms);
+            // A frozen snapshot must restore to the state that the steps before it leave.
+            if let Step::Save { expect } = step {
+                let restored = Core.make(&world.policies, None).unwrap();
+                restored.restore(expect, now_ms).unwrap();
+                *expect = restored.save();
+            }
+        }
+        assert_eq!(drive_world(&Core, &world, Way::Check), Ok(()), "{}", world.name);
+    }
+}
+
+#[test]
 fn a_limiter_saved_by_version_2_is_restored_with_its_debts_and_blocks() {
     let bytes = std::fs::read("../tests/data/saved/version-2.bin").expect("the file is there");
     let limiter = limiter("5/minute; bucket 9 + 1/s; sliding 20/hour", 10);
@@ -136,18 +160,22 @@ fn a_limiter_saved_by_version_2_is_restored_with_its_debts_and_blocks() {
     assert_eq!(peek("ada"), Ok((false, 1, Some(0))));
     assert_eq!(peek("debt"), Ok((false, 0, Some(3_599_500))));
     assert_eq!(peek("blocked"), Ok((true, 0, Some(9_500))));
-    assert_eq!(["debt", "blocked"].map(|key| (limiter.reset(key), limiter.save()[0])), [(true, 2), (true, 1)]);
+    let used = |key| limiter.usage_at(key, 1_001_000).unwrap().iter().map(|it| it.used).collect::<Vec<_>>();
+    assert_eq!(["ada", "debt"].map(used), [[3, 2, 3], [33, 32, 33]]);
+    assert_eq!(["debt", "blocked"].map(|key| (limiter.reset(key), limiter.save()[0])), [(true, 3), (true, 3)]);
 }
 
 #[test]
-fn records_of_both_versions_are_read_and_version_1_is_written_where_it_can() {
+fn records_of_both_versions_are_read_and_version_2_is_written() {
     let policies = Policy::parse_stack("5/minute; bucket 9 + 1/s; sliding 20/hour").expect("the text is a limit");
     let records = Records::new(&policies).expect("in range");
-    for (version, wait_ms) in [(1, 0), (2, 9_500)] {
+    for (version, used, wait_ms) in [(1, [3, 2, 3], 0), (2, [3, 0, 3], 9_500)] {
         let mut record = std::fs::read(format!("../tests/data/saved/record-{version}.bin")).expect("the file is there");
+        let usage = records.usage(&record, 1_001_000).expect("the record is whole");
+        assert_eq!(usage.iter().map(|it| it.used).collect::<Vec<_>>(), used);
         assert_eq!(records.decide(&mut record, 1_001_000, 1, false).map(|it| it.retry_after_ms), Ok(Some(wait_ms)));
         assert_eq!(records.decide(&mut record, 1_010_500, 1, true).map(|it| it.remaining), Ok(1));
-        assert_eq!(record[0], 1);
+        assert_eq!(record[0], 2);
     }
 }
 

@@ -58,7 +58,7 @@ local function decision(written)
   if written == null then
     return nil
   end
-  local made = { reserved = written.degraded and 1 or 0 }
+  local made = { reserved = (written.degraded and 1 or 0) + (written.blocked and 16 or 0) }
   for name, value in pairs(written) do
     made[name] = value == 2 ^ 64 and 0xfffffffffffffffeULL or value ~= null and value or nil
   end

@@ -54,8 +54,8 @@ function decision(?array $written): ?Decision
         return null;
     }
     $made = C::ffi()->new('ratelimit_decision');
-    $made->reserved = (int) isset($written['degraded']);
-    unset($written['degraded']);
+    $made->reserved = (isset($written['degraded']) ? 1 : 0) | (isset($written['blocked']) ? 16 : 0);
+    unset($written['degraded'], $written['blocked']);
     foreach ($written as $name => $value) {
         $made->$name = $name === 'kind' ? C::word('ratelimit_kind', 'kind', $value) : $value ?? C::GREATEST;
     }

@@ -30,8 +30,8 @@ def decision(written)
   return unless written
 
   RateLimit::Decision.new.tap do |made|
-    made[:reserved] = written["degraded"] ? 1 : 0
-    written.except("degraded").each do |name, value|
+    made[:reserved] = (written["degraded"] ? 1 : 0) | (written["blocked"] ? 16 : 0)
+    written.except("degraded", "blocked").each do |name, value|
       made[name.to_sym] = name == "kind" ? C::KINDS[value.to_sym] : value || C::GREATEST
     end
   end

@@ -58,6 +58,8 @@ export interface Decision {
 const DEGRADED = 1;
 const TIMED_OUT = 2;
 const BLOCKED = 4;
+/** Added to the kind that the engine receives if the key is blocked. */
+const BLOCKED_KIND = 16;
 /** The bits above the flags are an index into this list. */
 const DECIDERS = ["store", "local", "nobody"] as const;
 
@@ -124,7 +126,8 @@ function small(number: number): number {
 /** Encodes a decision for the engine. */
 export function numbers(decision: Decision): number[] {
   const { policy, limit, remaining, cost, resetAfterMs, retryAfterMs, atMs } = decision;
-  return [kindOf(decision), policy, limit, remaining, cost, resetAfterMs, retryAfterMs ?? -1, atMs];
+  const kind = kindOf(decision) + (decision.blocked ? BLOCKED_KIND : 0);
+  return [kind, policy, limit, remaining, cost, resetAfterMs, retryAfterMs ?? -1, atMs];
 }
 
 /** Encodes a decision's kind. A degraded decision gets a higher number, which also carries `decidedBy`. */

@@ -11,14 +11,13 @@ declare const process: {
 declare const __filename: string;
 /** The version of the package, which the build fills in. */
 declare const VERSION: string;
-/** The prefixes of the addons' package names, separated by commas. The build fills them in from `platforms.mjs`. */
-declare const ADDON_PREFIXES: string;
+/** The npm scope of the addons' packages, which the build fills in from `platforms.mjs`. */
+declare const ADDON_SCOPE: string;
 
 /** Returns the packages that may contain the addon for this platform. */
 export function addonPackages(): string[] {
-  const name = `${process.platform}-${process.arch}`;
-  const names = process.platform === "linux" ? [`${name}-gnu`, `${name}-musl`] : [name];
-  return ADDON_PREFIXES.split(",").flatMap((prefix) => names.map((each) => prefix + each));
+  const name = `${ADDON_SCOPE}/${process.platform}-${process.arch}`;
+  return process.platform === "linux" ? [`${name}-gnu`, `${name}-musl`] : [name];
 }
 
 /** Returns how to get the addon. Only the published package has it as an optional dependency: one from source contains it. */

@@ -29,9 +29,9 @@ const leadingBack = /* @__PURE__ */ new WeakSet<Fetch>();
  * Returns a paced client that sends with the current global `fetch`, so that a test can replace that later.
  *
  * The global can also be this client, or a wrapper around it. The client then sends with the global from its creation.
- * Most wrappers are on the call stack. For the others, only an async context shows that a call has come back, so a
- * runtime without one always sends that way. Such a wrapper cannot be told from a mock without calling it, which repeats
- * its retries and can deadlock its queue. Both cause a warning.
+ * Only an async context shows that a call has come back through a wrapper, so a runtime without one always sends that
+ * way. A wrapper cannot be told from a mock without calling it, which repeats its retries and can deadlock its queue or
+ * lock. Both cause a warning.
  *
  * @param pace - Waits for permits, and then sends the request with `send`.
  * @param warn - Reports a warning, once per code.
@@ -56,7 +56,6 @@ export function overGlobalFetch(
       return original(input, init);
     }
     const current: Fetch = globalThis.fetch;
-    if (current !== original && !leadingBack.has(current) && isOnStack(current)) leadingBack.add(current);
     if (current === original || leadingBack.has(current)) return pace(original, input, init);
     const hooks = (globalThis as Runtime).process?.getBuiltinModule?.("node:async_hooks");
     if (hooks === undefined) return pace(original, input, init);
@@ -75,20 +74,6 @@ export function overGlobalFetch(
     }, input, init);
   };
   return paced;
-}
-
-/**
- * Returns whether a function is among the callers.
- *
- * V8 omits all frames until it meets the function that it is given, but ignores a proxy or a bound function.
- */
-function isOnStack(caller: object): boolean {
-  const [below, none, all] = [caller, () => {}, undefined].map((first) => {
-    const holder = { stack: "" };
-    (Error as { captureStackTrace?(holder: object, first?: object): void }).captureStackTrace?.(holder, first);
-    return String(holder.stack);
-  });
-  return below !== none && below !== all;
 }
 
 /** Marks a paced client, so that no other one sends through it when it becomes the global. */

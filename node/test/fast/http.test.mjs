@@ -39,6 +39,7 @@ const policyOf = ({ algorithm, limit, window_ms: windowMs, capacity, refill, ref
 const decisionOf = (given) => given && ({
   kind: given.kind, allowed: given.kind === "allowed", policy: given.policy, limit: given.limit, remaining: given.remaining, cost: given.cost,
   resetAfterMs: given.reset_after_ms, retryAfterMs: given.retry_after_ms, atMs: given.at_ms, degraded: given.degraded,
+  blocked: given.blocked,
 });
 
 const refusalIs = (refusal) =>

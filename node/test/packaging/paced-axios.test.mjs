@@ -1,4 +1,4 @@
-// The recipes for axios in the pacing guide, on the real library. The code is read from the page.
+// examples/pacing/axios.ts, on the real library.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -10,24 +10,24 @@ import { pathToFileURL } from "node:url";
 import axios from "axios";
 import { transformSync } from "esbuild";
 import { Limiter, ManualClock, pacedFetch, RateLimited, shared } from "ratelimit-rs";
-import { readManual } from "../support/manual.mjs";
+import { changed, readExample } from "../support/manual.mjs";
 import { startApi } from "../support/paced-api.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { deadlineMs } from "../support/time.mjs";
 
-const SECTION = readManual("docs/guides/pacing.md", "Pace axios");
+const EXAMPLE = readExample("pacing/axios.ts");
 // Requests go straight to the test's server, whatever proxy the environment names.
 axios.defaults.proxy = false;
 
-// Inside node_modules, so that the recipe finds the installed packages.
+// Inside node_modules, so that the example finds the installed packages.
 const directory = mkdtempSync(join(import.meta.dirname, "node_modules/.paced-axios-"));
 after(() => rmSync(directory, { recursive: true }));
 
-/** Returns the recipe's client, with this limiter as its `calls`. */
+/** Returns the example's client, with this limiter as its `calls`. */
 async function pacedAxios(limiter) {
   const file = join(directory, `${randomUUID()}.mjs`);
-  const { code } = transformSync(SECTION.block(), { loader: "ts" });
-  writeFileSync(file, `let calls;\n${code}\nexport const use = (limiter) => ((calls = limiter), api);`);
+  const { code } = transformSync(changed(EXAMPLE, "const calls", "let calls"), { loader: "ts" });
+  writeFileSync(file, `${code}\nexport const use = (limiter) => ((calls = limiter), api);`);
   const { use } = await import(pathToFileURL(file));
   return use(limiter);
 }
@@ -85,13 +85,13 @@ test("a closed connection reaches the caller as axios's own error", async (conte
   await assert.rejects(client.get(api.url), { isAxiosError: true, code: "ECONNRESET" });
 });
 
-// An error that the recipe left uncaught would fail this test.
+// An error that the example left uncaught would fail this test.
 test("an upload stream's error during the wait rejects the request", async (context) => {
   const api = await startApi(context);
   const limiter = frozenLimiter("sliding 9/day");
   const client = await pacedAxios(limiter);
   const upload = createReadStream(join(directory, "missing"));
-  // Not `once`, which would add the listener for errors that the recipe must add.
+  // Not `once`, which would add the listener for errors that the example must add.
   delayPermits(context, limiter, () => new Promise((resolve) => upload.on("close", resolve)));
   await assert.rejects(client.put(api.url, upload), { code: "ENOENT" });
   assert.deepEqual(api.heads, []);
@@ -128,7 +128,8 @@ test("while Redis is down, requests are sent, and a 429 reaches the caller", asy
 test("the fetch adapter counts each host, but loses a form", async (context) => {
   const [first, second] = [await startApi(context), await startApi(context)];
   const paced = pacedFetch(frozenLimiter("sliding 1/day"), { timeoutMs: 0 });
-  const client = new Function("axios", "paced", `return ${SECTION.inline("axios.create")}`)(axios, paced);
+  const [, advised] = /`(axios\.create.*?)`/.exec(EXAMPLE);
+  const client = new Function("axios", "paced", `return ${advised}`)(axios, paced);
   await client.get(first.url);
   await assert.rejects(client.get(first.url), (error) => error.cause instanceof RateLimited);
   await client.postForm(second.url, { name: "ada" });

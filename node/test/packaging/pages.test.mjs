@@ -6,7 +6,7 @@ import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { after, test as anyTest } from "node:test";
 import { transformSync } from "esbuild";
-import { readManual, Section } from "../support/manual.mjs";
+import { readExample, readManual, Section } from "../support/manual.mjs";
 import { pagesOf, programOf } from "../support/pages.mjs";
 import { freePort } from "../support/ports.mjs";
 import { modules, project } from "../support/project.mjs";
@@ -102,6 +102,10 @@ test("strict TypeScript accepts the pacing guide", () => {
   compile("pacing.mts", programOf(readManual("docs/guides/pacing.md").blocks()));
 });
 
+for (const name of ["adaptive", "axios"]) {
+  test(`strict TypeScript accepts examples/pacing/${name}.ts`, () => compile(`${name}.mts`, readExample(`pacing/${name}.ts`)));
+}
+
 test("strict TypeScript accepts the migration from the Fastify plugin", () => {
   const section = readManual("docs/guides/migrating-javascript.md", "Coming from the Fastify plugin");
   compile("fastify.mts", `${programOf(section.blocks())}
@@ -113,16 +117,6 @@ test("strict TypeScript accepts the migration from the Fastify plugin", () => {
     app.setNotFoundHandler({ preHandler: async () => {} }, (request) => request.ip).setNotFoundHandler((request) => request.ip);
     // @ts-expect-error a number is no limit
     app.setNotFoundHandler({ config: { rateLimit: 3 } }, () => "");
-  `);
-});
-
-test("strict TypeScript accepts Hono's key for AWS Lambda", () => {
-  const option = readManual("docs/guides/proxies.md", "AWS Lambda").inline("key:");
-  compile("lambda.mts", `import { Hono } from "hono";
-    import { getConnInfo } from "hono/aws-lambda";
-    import { ipKeyGenerator } from "ratelimit-rs/express";
-    import { rateLimit } from "ratelimit-rs/hono";
-    new Hono().use(rateLimit("1/s", { ${option} }));
   `);
 });
 

@@ -9,7 +9,6 @@ import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import webpack from "webpack";
-import { here, platformName } from "../../build/platforms.mjs";
 import { archives, modules, project } from "../support/project.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { packed } from "../support/archives.mjs";
@@ -247,30 +246,6 @@ test("ratelimit-rs-copy finds the published addon, and a bundle finds it when it
   writeFileSync(join(path, "package.json"), '{ "type": "module" }');
   await published.node("node_modules/.bin/ratelimit-rs-copy", path);
   assert.deepEqual({ ...(await node(path, "directory")) }, { stdout: "200\n", stderr: "" });
-});
-
-// Older checkouts packed an unscoped addon: as a second archive, as a bundled dependency, and then inside `dist`.
-for (const parent of ["node_modules", "node_modules/ratelimit-rs/node_modules", "node_modules/ratelimit-rs/dist/node_modules"]) {
-  test(`an unscoped addon in ${parent} works, also in the CLI and in bundles`, async (context) => {
-    const older = await project({ "main.mjs": service(`"${redis.url}"`) }, [archives.package]);
-    cpSync(join(packed, "addon-here"), join(older.folder, parent, `ratelimit-rs-${platformName(here)}`), { recursive: true });
-    assert.deepEqual({ ...(await older.node("main.mjs", context.name)) }, { stdout: "200\n", stderr: "" });
-    assert.match((await older.node("node_modules/.bin/ratelimit-rs", "explain", "5/second")).stdout, /up to 5/);
-
-    const entryPoints = [join(older.folder, "main.mjs")];
-    const withAddon = withEsbuild("", { entryPoints, loader: { ".node": "copy" }, conditions: ["ratelimit-addon"] });
-    const withCopy = async (path) => {
-      await withEsbuild("", { entryPoints })(path);
-      await older.node("node_modules/.bin/ratelimit-rs-copy", path);
-    };
-    for (const bundle of [withAddon, withCopy]) assert.equal(await (await deploy(context, bundle))(), "429\n");
-  });
-}
-
-test("the scoped addon is preferred to an unscoped one that an older install left behind", async () => {
-  const upgraded = await project({}, [archives.package, archives.addon]);
-  writeFileSync(join(upgraded.folder, `node_modules/ratelimit-rs-${platformName(here)}.js`), 'console.log("the older addon");');
-  assert.deepEqual({ ...(await upgraded.node("--eval", 'new (require("ratelimit-rs").Limiter)("1/s")')) }, { stdout: "", stderr: "" });
 });
 
 test("ratelimit-rs-copy says what is wrong", async () => {

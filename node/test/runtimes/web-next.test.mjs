@@ -116,7 +116,7 @@ test("Next limits all requests by a middleware, and a route in Redis", async (co
     assert.equal(status, 200, "visitors do not share a limit for images");
   }
   const cors = [["x-forwarded-for", "203.0.113.7"], ["origin", "http://shop.test"], ["access-control-request-method", "GET"]];
-  assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: cors })).status, 204, "a preflight is free");
+  assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: cors })).status, 204, "a preflight has its own counter");
   assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: [...cors, ["cookie", "a=1"]] })).status, 429);
   assert.equal(await shared("sliding 2/day", { name: "login", store: redis.url, deadlineMs }).remaining("203.0.113.8"), 1);
 

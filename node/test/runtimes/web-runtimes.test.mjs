@@ -47,14 +47,15 @@ async function expectLimits(ask) {
 }
 
 /** Each runtime has its own idea of a request without a body. */
-async function expectOnlyRealPreflightsFree(port) {
+async function expectPreflightsCountedApart(port) {
   const cors = [["origin", "http://shop.test"], ["access-control-request-method", "POST"]];
   for (const path of ["/hono", "/plain"]) {
-    for (const [more, isFree] of [
+    for (let sent = 0; sent < 2; sent++) await ask(port, path);
+    for (const [more, isPreflight] of [
       [[], true], [[["content-length", "0"]], true], [[["cookie", "a=1"]], false], [[["transfer-encoding", "chunked"]], false],
     ]) {
-      const { headers } = await ask(port, path, { method: "OPTIONS", headers: [...cors, ...more], agent: false });
-      assert.equal(headers.ratelimit === undefined, isFree, `${path} ${more}`);
+      const { status } = await ask(port, path, { method: "OPTIONS", headers: [...cors, ...more], agent: false });
+      assert.equal(status, isPreflight ? 200 : 429, `${path} ${more}`);
     }
   }
 }
@@ -77,7 +78,7 @@ for (const [name, serve, ...command] of [
         assert.ok(status === 429 || fields["content-type"].startsWith("text/plain"), "a copy keeps the default type");
         return { status, item: fields.ratelimit };
       });
-      await expectOnlyRealPreflightsFree(Number(port));
+      await expectPreflightsCountedApart(Number(port));
     } finally {
       server.kill();
     }
@@ -111,7 +112,7 @@ test("workerd limits by the address that Cloudflare sets", async () => {
     };
     await expectLimits(from("203.0.113.7"));
     await expectLimits(from("203.0.113.8"));
-    await expectOnlyRealPreflightsFree(Number((await miniflare.ready).port));
+    await expectPreflightsCountedApart(Number((await miniflare.ready).port));
   } finally {
     await miniflare.dispose();
   }

@@ -14,8 +14,8 @@ const STRICT = ["--ignoreConfig", "--strict", "--exactOptionalPropertyTypes", "-
   "--lib", "es2022,esnext.disposable,dom"];
 
 for (const [flags, names] of [
-  [["--types", "", "--skipDefaultLibCheck"], ["program", "quotas", "edge", "usage", "held", "clocks", "pacing", "helpers", "own-database", "leaving"]],
-  [["--types", "node", "--skipLibCheck"], ["web", "metrics", "web-settle", "commands", "errors", "web-entries", "web-migration", "web-fastify", "warnings", "concurrency", "web-client-ip"]],
+  [["--types", "", "--skipDefaultLibCheck"], ["program", "quotas", "stores", "edge", "pacing", "helpers"]],
+  [["--types", "node", "--skipLibCheck"], ["web", "metrics", "web-settle", "commands", "errors", "web-entries", "web-migration", "warnings", "concurrency", "web-client-ip"]],
 ]) {
   test(`the released programs compile: ${names.join(", ")}`, async (context) => {
     node(join(modules, "typescript/bin/tsc"), ...STRICT, ...flags, ...names.map((name) => `${name}.mts`));

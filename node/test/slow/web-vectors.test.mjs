@@ -47,7 +47,7 @@ class Told {
 const decisionOf = (given) => given && ({
   kind: given.kind, allowed: given.kind === "allowed", policy: given.policy, limit: given.limit,
   remaining: given.remaining, cost: given.cost, resetAfterMs: given.reset_after_ms, retryAfterMs: given.retry_after_ms,
-  atMs: given.at_ms, degraded: given.degraded,
+  atMs: given.at_ms, degraded: given.degraded, blocked: given.blocked,
 });
 
 /** A vector has the numbers that the headers show, so the roll back of an outer limit must add nothing to them. */

@@ -14,6 +14,11 @@ export function readManual(page, heading) {
   return heading === undefined ? whole : whole.section(heading);
 }
 
+/** Returns the source of a file in `examples`. */
+export function readExample(path) {
+  return readFileSync(join(root, "examples", path), "utf8");
+}
+
 /** Returns the title, level and offset of each heading. A comment in a code block is not one. */
 function headingsOf(text) {
   const blanked = text.replace(BLOCK, (block) => " ".repeat(block.length));

@@ -57,6 +57,7 @@ const WORDS = {
   key: {
     header: api.byHeader("x-key"), host: api.byHeader("host"), proxy: api.byIp({ trustedProxies: 1 }), function: user,
     list: [api.byHeader("x-key"), user], throws: fail,
+    ...Object.fromEntries(["Authorization", "PROXY-AUTHORIZATION", "cookie"].map((name) => [name, api.byHeader(name)])),
   },
   cost: { function: (request) => Number(header(request, "x-cost")) },
   skip: { function: (request) => header(request, "x-skip") !== undefined },
@@ -73,13 +74,15 @@ function byPlan({ limit, lockout_ms: lockoutMs, ...members }) {
 
 const clock = new ManualClock();
 const limiters = new Map();
+const blocks = [];
 
 /** Makes the limit the limiter with this name, or a function that returns a view of it. */
-function onLimiter({ limiter: name, limit, view, store, on_store_error: onStoreError, lockout_ms: lockoutMs, ...members }) {
+function onLimiter({ limiter: name, limit, view, blocked, store, on_store_error: onStoreError, lockout_ms: lockoutMs, ...members }) {
   if (!limiters.has(name)) {
     limiters.set(name, store ? shared(limit, { name, store, deadlineMs, onStoreError, lockoutMs }) : new Limiter(limit, { clock, lockoutMs }));
   }
   const limiter = limiters.get(name);
+  if (blocked !== undefined) blocks.push(limiter.block(blocked, { ms: 3_600_000 }));
   return { limit: view === undefined ? limiter : () => limiter.withLimits(view), ...members };
 }
 
@@ -129,7 +132,8 @@ async function answer(_, request, limits) {
     console.log("handler waits");
     await leaving.calls;
   }
-  return { status: end === "timeout" ? 504 : status, body: end === "stream" || end === "abort" ? parts : body };
+  const headers = end === "cors" ? { "Access-Control-Allow-Methods": "POST" } : {};
+  return { status: end === "timeout" ? 504 : status, headers, body: end === "stream" || end === "abort" ? parts : body };
 }
 
 async function reportEnd({ headers }, response) {
@@ -153,5 +157,6 @@ const server = await serve(api, [
   { path: "/usage", limits: [], answer: usage },
   ...routes.map(({ path, limits }) => ({ path, limits: limits.map(limitOf), answer })),
 ]);
+await Promise.all(blocks);
 server.prependListener("request", reportEnd);
 console.log(`listening on ${server.address().port}`);

@@ -14,20 +14,6 @@ from .._cluster import ClusterStatus
 from .._concurrency import Concurrency
 from .._handle import Handle
 
-DECISIONS = "ratelimit_decisions"
-DECISIONS_SAYS = "Decisions since the limiter was made, by kind."
-DEGRADED = "ratelimit_degraded_decisions"
-DEGRADED_SAYS = "Decisions that were made without the store, by reason: it was busy or had failed."
-REASONS = ("busy", "failed")
-IDENTITIES = "ratelimit_identities"
-IDENTITIES_SAYS = "Keys that the limiter holds."
-MAX_IDENTITIES = "ratelimit_max_identities"
-MAX_IDENTITIES_SAYS = "Keys that the limiter may hold. When it is full, new keys are saturated."
-CLUSTER_MEMBERS = "ratelimit_cluster_members"
-CLUSTER_MEMBERS_SAYS = "Other members of the limiter's cluster, by state: connected or missing."
-CLUSTER_ROLE = "ratelimit_cluster_role"
-CLUSTER_ROLE_SAYS = "1 for this process's role in the cluster: leader or follower. Both are 0 without a leader."
-
 
 def _cluster_statuses(limiters: Mapping[str, Handle | Concurrency]) -> Iterator[tuple[str, ClusterStatus]]:
     for name, limiter in list(limiters.items()):

@@ -14,7 +14,8 @@ from prometheus_client.multiprocess import MultiProcessCollector, mark_process_d
 
 from .._concurrency import Concurrency
 from .._handle import Handle, Stats
-from . import (
+from . import _cluster_members, _cluster_roles, _cluster_statuses
+from ._names import (
     CLUSTER_MEMBERS,
     CLUSTER_MEMBERS_SAYS,
     CLUSTER_ROLE,
@@ -28,9 +29,6 @@ from . import (
     MAX_IDENTITIES,
     MAX_IDENTITIES_SAYS,
     REASONS,
-    _cluster_members,
-    _cluster_roles,
-    _cluster_statuses,
 )
 
 logger = logging.getLogger("ratelimit")

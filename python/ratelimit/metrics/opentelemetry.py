@@ -10,7 +10,8 @@ from opentelemetry.metrics import CallbackOptions, Meter, Observation, get_meter
 from .. import _ratelimit
 from .._concurrency import Concurrency
 from .._handle import Handle
-from . import (
+from . import _cluster_members, _cluster_roles, _validate
+from ._names import (
     CLUSTER_MEMBERS,
     CLUSTER_MEMBERS_SAYS,
     CLUSTER_ROLE,
@@ -24,9 +25,6 @@ from . import (
     MAX_IDENTITIES,
     MAX_IDENTITIES_SAYS,
     REASONS,
-    _cluster_members,
-    _cluster_roles,
-    _validate,
 )
 
 logger = logging.getLogger("ratelimit")

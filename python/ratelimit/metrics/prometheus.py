@@ -9,7 +9,9 @@ from prometheus_client.registry import REGISTRY, Collector, CollectorRegistry
 
 from .._concurrency import Concurrency
 from .._handle import Handle
-from . import (
+from . import _cluster_members, _cluster_roles, _validate
+from ._multiprocess import publisher
+from ._names import (
     CLUSTER_MEMBERS,
     CLUSTER_MEMBERS_SAYS,
     CLUSTER_ROLE,
@@ -23,11 +25,7 @@ from . import (
     MAX_IDENTITIES,
     MAX_IDENTITIES_SAYS,
     REASONS,
-    _cluster_members,
-    _cluster_roles,
-    _validate,
 )
-from ._multiprocess import publisher
 
 
 def register(limiters: Mapping[str, Handle | Concurrency], registry: CollectorRegistry = REGISTRY) -> None:

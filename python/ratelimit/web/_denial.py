@@ -26,6 +26,10 @@ class Denial(NamedTuple):
     decision: Any = None
     key: Any = None
 
+    def is_chosen(self) -> bool:
+        """Returns whether error handlers must not replace the response: that of `on_denied`, or a preflight's 200."""
+        return self.custom is not None or self.status == 200
+
     def with_custom_body(self) -> "Denial":
         """Applies an `on_denied` result that is a body (str, bytes or JSON data) rather than a response object."""
         custom = self.custom

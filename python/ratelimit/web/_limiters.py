@@ -119,6 +119,18 @@ def only_counts(limiter: AnyLimiter | Concurrency) -> bool:
     return isinstance(limiter, SharedLimiter) and limiter.only_counts
 
 
+async def query(limiter: AnyLimiter, method: str, can_wait: bool, *arguments: object) -> Any:
+    """Calls a limiter's method, in its async form if a store could block the event loop."""
+    if can_wait and isinstance(limiter, SharedLimiter):
+        return await getattr(limiter, f"a{method}")(*arguments)
+    return getattr(limiter, method)(*arguments)
+
+
+def caps_keys(limiter: AnyLimiter) -> bool:
+    """Returns whether the store has a `max_identities`: memory, the file store or a cluster."""
+    return limiter._size() is not None or limiter._cluster_status() is not None
+
+
 def has_swap_store(limiter: AnyLimiter | Concurrency) -> bool:
     return any(isinstance(client, SwapStore) for client in limiter._clients)
 

@@ -12,7 +12,7 @@ from rest_framework.settings import api_settings
 from rest_framework.throttling import BaseThrottle
 
 from .._concurrency.lease import Lease
-from ._charges import Charge, note_status
+from ._charges import Charge, note_response
 from ._function import is_loop_running, run
 from ._limiters import only_counts
 from ._report import report_once
@@ -87,6 +87,7 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
 
     _limit: RateLimit
     _wait: float | None = None
+    _is_from_decorator = False
 
     def __init__(self, limit: RateLimit | None = None) -> None:
         if hasattr(type(self), "_limit"):
@@ -118,14 +119,15 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         plain = getattr(request, "_request", request)
         if NAME not in carrier(plain):
             report_once(MISSING_MIDDLEWARE)
-        is_default = are_default_throttles(getattr(view, "throttle_classes", None))
-        throttled = ThrottledRequest(plain.META, request)
+        is_default = not self._is_from_decorator and are_default_throttles(getattr(view, "throttle_classes", None))
+        # A decorator's functions are written for Django's request, which has the authenticated user too.
+        throttled = ThrottledRequest(plain.META, plain if self._is_from_decorator else request)
         throttled.view = view
         exchange = join_exchange(throttled, plain)
         # The framework calls every throttle, even after one has denied the request, and reports the longest wait.
         if exchange.denial is not None:
             # If waiting never helps with the first denial, a later wait would promise too much.
-            self._wait = wait_of(exchange.denial) and self._preview(throttled, is_default)
+            self._wait = wait_of(exchange.denial) and self._preview(throttled, exchange, is_default)
             return False
         first_charge = len(exchange.charges)
         denial = run(self._limit.decide(throttled, exchange, is_default))
@@ -136,7 +138,7 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         self._wait = wait_of(denial)
         if hasattr(view, "throttled"):
             send_longest_wait(view, denial)
-        if denial.custom is not None:
+        if denial.is_chosen():
             # A throttle cannot return a response. The view instance is per request and handles the denial next, so
             # override its handler.
             response = response_of(denial)
@@ -144,9 +146,9 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         ends_request = exchange.has_sender and throttled.origin is None and throttled.is_on_way_in()
         if not ends_request and hasattr(view, "handle_exception"):
             withdraw_with_response(view, exchange, denial)
-        if denial.custom is None and denial.status == 403:
+        if not denial.is_chosen() and denial.status == 403:
             raise PermissionDenied
-        if denial.custom is None and denial.status != 429:
+        if not denial.is_chosen() and denial.status != 429:
             saturated = Throttled(self._wait)
             saturated.status_code = denial.status
             raise saturated
@@ -156,15 +158,29 @@ class RateLimitThrottle(BaseThrottle):  # type: ignore[misc]  # The framework ha
         """Returns the seconds until a retry can succeed, or None if waiting cannot help."""
         return self._wait
 
-    def _preview(self, request: ThrottledRequest, is_default: bool) -> float | None:
+    def _preview(self, request: ThrottledRequest, exchange: Exchange, is_default: bool) -> float | None:
         """Returns the wait if the limit is spent too. It takes no permit, and cannot turn the denial into an error."""
-        preview = PreviewExchange()
+        preview = PreviewExchange(exchange.proxies)
         with suppress(Exception):
             run(self._limit.decide(request, preview, is_default))
             check = preview.previewed
             if check and not only_counts(check.limiter) and not (decision := check.limiter.peek(check.key, check.cost)):
                 return wait_of(run(preview.deny(check.rule, request, (check.terms, decision), check.key)))
         return None
+
+
+def add_throttle(view: Any, limit: RateLimit) -> None:
+    """Makes a decorator's limit the last throttle of a view instance, which serves only one request."""
+    throttle = RateLimitThrottle(limit)
+    throttle._is_from_decorator = True
+    get_throttles = view.get_throttles
+
+    def with_throttle() -> list[Any]:
+        throttles = list(get_throttles())
+        has_limit = any(isinstance(other, RateLimitThrottle) and other._limit is limit for other in throttles)
+        return throttles if has_limit else [*throttles, throttle]
+
+    view.get_throttles = with_throttle
 
 
 def are_default_throttles(throttles: object) -> bool:
@@ -204,7 +220,7 @@ def note_status_of(view: Any, charges: list[Charge]) -> None:
 
     def finalize_response(*args: Any, **options: Any) -> Any:
         response = finalize(*args, **options)
-        note_status(charges, response.status_code)
+        note_response(charges, response.status_code, response.headers)
         return response
 
     view.finalize_response = finalize_response

@@ -93,3 +93,13 @@ def test_a_function_that_fails_later_is_reported_and_stops_the_time(monkeypatch:
     monkeypatch.setattr(sys, "unraisablehook", lambda failure: reported.append(failure.exc_type))
     limiter = Limiter("9/day", clock=[7, 5].pop)
     assert ([limiter.check("ada").at_ms for _ in range(2)], reported) == ([7, 7], [IndexError])
+
+
+@pytest.mark.parametrize("store", [None, "memory://"])
+def test_refunded_calls_do_not_drain_a_bucket_on_the_system_clock(store: str | None) -> None:
+    policy = "bucket 10 + 10/second"
+    limiter = ratelimit.shared(policy, name="refunded", store=store) if store else Limiter(policy)
+    for _ in range(2_000):
+        decision = limiter.check("ada")
+        assert decision.remaining == 9
+        limiter.refund("ada", decision)

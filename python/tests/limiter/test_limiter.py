@@ -478,3 +478,15 @@ def test_a_bucket_that_is_too_small_for_its_rate_warns_once(
         limiter = ratelimit.shared(limit, name="small-bucket", store=store) if store else Limiter(limit)
         assert sum(message.endswith("a capacity of 50 would reach its rate") for message in caplog.messages) == count
         assert limiter.allow("ada")
+
+
+@pytest.mark.parametrize("policy", ["10/second", "sliding 10/second"])
+def test_overlapping_calls_that_are_refunded_do_not_use_up_a_window(policy: str) -> None:
+    clock = ManualClock()
+    limiter, in_flight = Limiter(policy, clock=clock), []
+    for _ in range(500):
+        in_flight.append(limiter.check("ada"))
+        assert in_flight[-1].allowed
+        clock.advance(10)
+        if len(in_flight) == 3:
+            limiter.refund("ada", in_flight.pop(0))

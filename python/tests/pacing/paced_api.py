@@ -43,7 +43,10 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         while "transfer-encoding" in self.headers and not body.endswith(b"0\r\n\r\n"):
-            body += self.rfile.readline()
+            line = self.rfile.readline()
+            if not line:
+                return  # The client has given up its upload.
+            body += line
         self.server.paths.append(self.path)
         self.server.received.append((self.requestline, self.headers.items(), body))
         if self.server.together:

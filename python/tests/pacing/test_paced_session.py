@@ -10,6 +10,7 @@ import pytest
 from paced_api import Api, serve
 from requests import Session
 from requests.adapters import HTTPAdapter
+from urllib3 import Retry
 
 from ratelimit import Limiter, RateLimited
 from ratelimit.requests import PacedAdapter
@@ -52,3 +53,19 @@ def test_an_earlier_adapter_for_a_longer_prefix_replaces_the_paced_one(api: Api)
         session.mount(api.url, HTTPAdapter(max_retries=3))
         session.mount("http://", PacedAdapter(Limiter("sliding 1/day"), timeout=0))
         assert [session.get(api.url).status_code for _ in range(3)] == [200] * 3
+
+
+@pytest.mark.parametrize("prefix", ["http://", "http://127.0.0.1"])
+def test_another_adapter_inside_a_paced_one_is_paced(prefix: str, api: Api) -> None:
+    calls = Limiter("sliding 2/day")
+    with Session() as session:
+        session.mount("http://", PacedAdapter(calls, timeout=0))
+        assert session.get(api.url).status_code == 200
+        retrying = HTTPAdapter(max_retries=Retry(total=1, status_forcelist=[500]))
+        session.mount(prefix, PacedAdapter(calls, adapter=retrying, timeout=0))
+        api.replies.append((500, {}))
+        # The inner adapter repeats this request, without a further permit.
+        assert session.get(api.url).status_code == 200
+        with pytest.raises(RateLimited):
+            session.get(api.url)
+    assert len(api.paths) == 3

@@ -10,7 +10,7 @@ from swap_table import Table, limit_in
 
 from ratelimit import Concurrency, ManualClock
 
-FIXTURE = json.loads((Path(__file__).parents[3] / "tests/data/swap-format-1.json").read_text(encoding="utf-8"))
+FIXTURE = json.loads((Path(__file__).parents[3] / "tests/data/swap-format.json").read_text(encoding="utf-8"))
 
 
 @pytest.fixture(autouse=True)

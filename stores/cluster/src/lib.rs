@@ -18,6 +18,8 @@ mod options;
 #[cfg(test)]
 mod random;
 mod status;
+#[cfg(test)]
+mod warnings;
 
 pub use cluster::Cluster;
 pub use config::ClusterConfig;

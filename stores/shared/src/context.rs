@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 use tokio::task::{JoinSet, unconstrained};
 use tokio::time::{sleep, timeout};
 
-/// Returns the runtime of a limiter. With `None` each call uses that of its caller.
+/// Returns the runtime of a limiter. With `None`, as for direct calls of `Counts`, each call uses that of its caller.
 type GetRuntime = Option<fn() -> io::Result<Handle>>;
 
 /// What a limiter passes to its backend. It is also the backend's executor.

@@ -21,7 +21,7 @@ impl State {
         });
         self.each_entry(|_, entry| {
             if entry.contact != Contact::Joined && entry.permits == 0 {
-                (entry.session, entry.is_partial) = (0, false);
+                *entry = Entry { contact: entry.contact, ..Entry::default() };
             }
         });
         for process in 0..PROCESSES {
@@ -65,6 +65,7 @@ impl State {
         self.each_entry(|owner, entry| {
             if owner == process {
                 visit(&mut entry.session);
+                visit(&mut entry.label);
             }
         });
     }

@@ -21,7 +21,10 @@ impl State {
                 self.crashed_deciders += u8::from(!self.any_stays());
                 self.stop(process);
             }
-            Step::Fetch(me, other) => self.store(me, self.message(Kind::Hello, other, me, 0), without),
+            Step::Fetch(me, other) => {
+                self.store(me, self.with_books(self.message(Kind::Hello, other, me, 0)), without);
+                self.confirm_handover(me, other);
+            }
             Step::Crash(process) | Step::TimeOut(process) => {
                 self.crashed_deciders += u8::from(self.is_needed(process));
                 self.stop(process);
@@ -34,7 +37,7 @@ impl State {
             Step::Resume(process) => {
                 self.processes[process].health = Health::Running;
                 if !without.thaw {
-                    self.enter_waiting(process);
+                    self.step_down(process);
                 }
             }
             Step::Cut(link) => self.is_cut[link] = true,
@@ -56,7 +59,10 @@ impl State {
             Step::FindAgain(me, other) => self.processes[me].entries[other].contact = Contact::Unknown,
             Step::SendHello(me, other) => self.send(Kind::Hello, me, other, 0),
             Step::SendProbe(me, other) => self.send(Kind::Probe, me, other, 0),
-            Step::Decide(process) => self.processes[process].mode = Mode::Deciding,
+            Step::Decide(process) => {
+                self.processes[process].mode = Mode::Deciding;
+                self.processes[process].hands_over = false;
+            }
             Step::GrantToSelf(process) => self.processes[process].permits += 1,
             Step::SendAsk(process) => {
                 self.processes[process].has_caller = true;
@@ -95,33 +101,70 @@ impl State {
     /// Returns a message as this process would send it now.
     pub(crate) fn message(&self, kind: Kind, from: usize, to: usize, to_session: u8) -> Message {
         let process = &self.processes[from];
-        let (mut permits, mut others) = (0, [Entry::default(); PROCESSES]);
-        if matches!(kind, Kind::Hello | Kind::Yes) {
-            permits = process.permits;
-            if process.is_leaving {
-                others = process.entries.map(Entry::passed_on);
-                others[to] = Entry::default();
-            }
+        let is_greeting = matches!(kind, Kind::Hello | Kind::Yes);
+        let message = Message {
+            kind,
+            from: narrow(from),
+            to: narrow(to),
+            session: process.session,
+            to_session,
+            is_short: is_greeting && (self.faults.large || process.hands_over),
+            permits: 0,
+            others: [Entry::default(); PROCESSES],
+        };
+        if is_greeting && !message.is_short { self.with_books(message) } else { message }
+    }
+
+    /// Adds the sender's book to a message, and the books that it passes on.
+    fn with_books(&self, mut message: Message) -> Message {
+        let sender = &self.processes[usize::from(message.from)];
+        message.permits = sender.permits;
+        if sender.keeps_books() {
+            message.others = sender.entries.map(Entry::passed_on);
+            message.others[usize::from(message.to)] = Entry::default();
         }
-        Message { kind, from: narrow(from), to: narrow(to), session: process.session, to_session, permits, others }
+        message
     }
 
     fn send(&mut self, kind: Kind, from: usize, to: usize, to_session: u8) {
         self.messages.push(self.message(kind, from, to, to_session));
     }
 
-    /// Starts a new session that looks for a decider. Only a process that leaves keeps the books of the others.
+    /// Starts a new session that looks for a decider.
     fn enter_waiting(&mut self, process: usize) {
+        self.forget_others(process);
         let process = &mut self.processes[process];
         (process.mode, process.session, process.has_caller) = (Mode::Waiting, process.session + 1, false);
-        let is_leaving = process.is_leaving;
-        process.entries = process.entries.map(|entry| if is_leaving { entry.book_only() } else { Entry::default() });
+    }
+
+    /// Starts a new session after a pause, or for an older decider.
+    fn step_down(&mut self, process: usize) {
+        if self.processes[process].mode == Mode::Deciding {
+            self.processes[process].hands_over = true;
+        }
+        self.enter_waiting(process);
+    }
+
+    /// Counts nobody as follower, and drops the books that need not be passed on.
+    fn forget_others(&mut self, process: usize) {
+        let process = &mut self.processes[process];
+        let keeps_books = process.keeps_books();
+        process.entries = process.entries.map(|entry| if keeps_books { entry.book_only() } else { Entry::default() });
+    }
+
+    /// Tells a former decider that stays that its books have arrived. Stored changes nothing in any other process.
+    fn confirm_handover(&mut self, me: usize, other: usize) {
+        let (sender, entry) = (self.processes[other], self.processes[me].entries[other]);
+        if sender.hands_over && !sender.is_leaving && !entry.is_partial {
+            self.send(Kind::Stored, me, other, entry.session);
+        }
     }
 
     fn stop(&mut self, process: usize) {
         self.lost_permits += self.processes[process].permits;
         let stopped = &mut self.processes[process];
         (stopped.permits, stopped.is_leaving, stopped.health) = (0, false, Health::Stopped);
+        stopped.hands_over = false;
         self.enter_waiting(process);
     }
 
@@ -156,6 +199,9 @@ impl State {
                 if without.whole || !self.processes[from].is_leaving || !self.processes[me].entries[from].is_partial {
                     self.send(Kind::Welcome, me, from, message.session);
                 }
+                if message.is_short {
+                    self.confirm_handover(me, from);
+                }
             }
             (Kind::Hello, Mode::Waiting) if from < me => {
                 self.enter_waiting(me);
@@ -170,7 +216,11 @@ impl State {
             (Kind::Welcome, _) if answers_session && process.is_leaving => self.stop(me),
             (Kind::Welcome, Mode::Waiting) if answers_session => {
                 self.processes[me].mode = follows_sender;
-                self.processes[me].entries = [Entry::default(); PROCESSES];
+                self.forget_others(me);
+            }
+            (Kind::Stored, Mode::Following { decider, .. }) if decider == message.from && answers_session => {
+                self.processes[me].hands_over = false;
+                self.forget_others(me);
             }
             (Kind::Ask, Mode::Deciding) if is_follower && self.counted(me) < LIMIT && self.has_fetched(me, without) => {
                 self.processes[me].entries[from].permits += 1;
@@ -190,14 +240,14 @@ impl State {
                 // Without `fence` an Undo can name a permit that is not counted.
                 self.processes[me].entries[from].permits = entry.permits.saturating_sub(1);
             }
-            (Kind::Probe, Mode::Deciding) if from < me => self.enter_waiting(me),
+            (Kind::Probe, Mode::Deciding) if from < me => self.step_down(me),
             _ => {}
         }
     }
 
     /// Stores the books of a greeting, or notes that they have to be fetched.
     fn hear_greeting(&mut self, me: usize, message: Message, without: &Without) {
-        if !self.faults.large {
+        if !message.is_short {
             return self.store(me, message, without);
         }
         let entry = &mut self.processes[me].entries[usize::from(message.from)];
@@ -214,6 +264,8 @@ impl State {
                 let brought = message.others[other];
                 if brought.session > entries[other].session {
                     entries[other] = Entry { contact: entries[other].contact, ..brought };
+                } else if brought.label > entries[other].label {
+                    entries[other] = Entry { label: brought.label, permits: brought.permits, ..entries[other] };
                 }
             }
             // There is one number for all replaced processes. The larger one counts none of them twice.
@@ -221,6 +273,7 @@ impl State {
         }
         if message.session > entries[from].session || entries[from].is_partial || without.order {
             (entries[from].session, entries[from].permits) = (message.session, message.permits);
+            entries[from].label = message.session;
         }
         (entries[from].contact, entries[from].is_partial) = (Contact::Joined, false);
     }

@@ -47,8 +47,10 @@ pub enum Contact {
 pub struct Entry {
     /// Whether the process follows.
     pub contact: Contact,
-    /// The session of the book; 0 if there is none.
+    /// The session whose book is stored or being fetched; 0 if there is none.
     pub session: u8,
+    /// The session from which the permits are. It is earlier than `session` while the book is partial.
+    pub label: u8,
     /// The permits of the book.
     pub permits: u8,
     /// Whether the slice with the key has not come yet. Then the permits are those of an older book.
@@ -61,9 +63,9 @@ impl Entry {
         self.is_partial && self.contact == Contact::Joined
     }
 
-    /// Returns the book as a leaving process passes it on. A partial one counts as older than the whole one.
+    /// Returns the book as a process passes it on. A partial one is still the older book.
     pub(crate) fn passed_on(self) -> Entry {
-        Entry { session: self.session - u8::from(self.is_partial), is_partial: false, ..self.book_only() }
+        Entry { session: self.label, is_partial: false, ..self.book_only() }
     }
 
     /// Returns the entry as if the process had not answered.
@@ -89,6 +91,15 @@ pub struct Process {
     pub entries: [Entry; PROCESSES],
     /// Whether it leaves: it takes no calls, is the youngest, and stops when a decider has its book.
     pub is_leaving: bool,
+    /// Whether it has stepped down as decider, and keeps the books until it decides again or the next one confirms them.
+    pub hands_over: bool,
+}
+
+impl Process {
+    /// Returns whether it keeps the books of the others in a new session, and passes them on.
+    pub(crate) fn keeps_books(&self) -> bool {
+        self.is_leaving || self.hands_over
+    }
 }
 
 /// The kinds of messages.
@@ -102,6 +113,7 @@ pub enum Kind {
     Grant,
     Undo,
     Probe,
+    Stored,
 }
 
 /// A message under way.
@@ -117,9 +129,11 @@ pub struct Message {
     pub session: u8,
     /// The receiver's session that it answers; 0 in Hello and Probe.
     pub to_session: u8,
+    /// Whether a Hello or Yes leaves out the books, so that the decider has to fetch them.
+    pub is_short: bool,
     /// The sender's book, in Hello and Yes.
     pub permits: u8,
-    /// The books that a leaving sender brings of others.
+    /// The books of others that the sender passes on.
     pub others: [Entry; PROCESSES],
 }
 
@@ -193,6 +207,7 @@ impl State {
             permits: 0,
             entries: [Entry::default(); PROCESSES],
             is_leaving: false,
+            hands_over: false,
         };
         State {
             processes: [process; PROCESSES],

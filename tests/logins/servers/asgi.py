@@ -8,7 +8,8 @@ import escalation
 import uvicorn
 from fastapi import FastAPI, HTTPException, Request
 
-NAMES = ["plain", "account_wide", "in_async_route", "lockout", "middleware", "refund0", "refund1", "two_limits"]
+NAMES = ["plain", "account_wide", "in_async_route", "lockout", "middleware", "refund0", "refund1"]
+NAMES += ["all_methods", "two_limits"]
 pages = {name: importlib.import_module(name) for name in NAMES}
 
 

@@ -27,6 +27,13 @@ def redirect(request: Request, body: dict[str, str]) -> Response:
     return RedirectResponse("/welcome", 303)
 
 
+@auth_routes.api_route("/link", methods=["POST", "OPTIONS"])
+def link(password: str) -> str:
+    if not compare(password):
+        raise HTTPException(401)
+    return "welcome"
+
+
 @auth_routes.post("/mail")
 def mail() -> str:
     return "sent"

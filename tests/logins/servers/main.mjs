@@ -23,7 +23,9 @@ async function apiLogin({ body }, response) {
   else response.sendStatus(401);
 }
 
-for (const name of ["plain", "express4", "lockout", "middleware", "refund0", "refund1", "two-limits", "two-limits4"]) {
+const WITH_MIDDLEWARE = ["middleware", "refund0", "refund1", "all-methods", "two-limits", "two-limits4"];
+
+for (const name of ["plain", "express4", "lockout", ...WITH_MIDDLEWARE]) {
   const page = await import(`./${name}.mjs`);
   page.authRoutes?.post("/api", express.json(), apiLogin);
   // A login with a router of its own is reached by one more trailing slash.
@@ -37,6 +39,7 @@ for (const name of ["plain", "express4", "lockout", "middleware", "refund0", "re
     await page.attempts.refund(request);
     response.redirect("/welcome");
   });
+  page.authRoutes?.all("/link", ({ query }, response) => apiLogin({ body: query }, response));
   page.authRoutes?.post("/mail", (_, response) => response.send("sent"));
   // As a function, so that the page's own Express handles its errors.
   app.use(`/${name}`, (request, response) => page.app(request, response));

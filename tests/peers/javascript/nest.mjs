@@ -130,7 +130,8 @@ function translated(description) {
       perRoute: true,
       lockoutMs,
       key: withFallback(KEYS[key]),
-      skip: SKIPS[description.skip],
+      // A function keeps the limit behind a login that came before the throttler.
+      skip: SKIPS[description.skip] ?? (description.login === "before" ? () => false : undefined),
       countPreflight: true,
       onDenied: description.filter === "everything" ? () => new HttpException("slow down", 429) : undefined,
     };

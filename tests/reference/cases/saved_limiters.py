@@ -31,7 +31,7 @@ def cases():
 def bytes_of_limiters():
     why = "A limiter without keys is its version, its policies and no key."
     w = World("bytes-without-keys", why, [fixed(5, 1000), bucket(10, 3), sliding(128, 127)])
-    w.save("01 03  01 05 e807  02 0a 03 e807  03 8001 7f  00")
+    w.save("03 03  01 05 e807  02 0a 03 e807  03 8001 7f  00")
     yield w
 
     why = "A fixed window is saved as the time of the last allowed call and the permits of its window."
@@ -39,13 +39,13 @@ def bytes_of_limiters():
     w.check(200, "A 4")
     w.check(300, "A 2", cost=2)
     w.check(400, "D 600", cost=3)
-    w.save("01 01 01 05 e807  01  00 01 61  ac02  03")
+    w.save("03 01 01 05 e807  01  00 01 61  ac02 00  03")
     yield w
 
-    why = "A bucket is saved as the time of the last allowed call and its level in units."
+    why = "A bucket is saved as the time of the last allowed call and its deficit in units."
     w = World("bytes-of-a-bucket", why, bucket(10, 3))
     w.check(128, "A 6", cost=4)
-    w.save("01 01 02 0a 03 e807  01  00 01 61  8001  f02e")
+    w.save("03 01 02 0a 03 e807  01  00 01 61  8001 00  a01f")
     yield w
 
     why = "A sliding window is saved as its grants, oldest first, each with the time since the one before."
@@ -53,12 +53,12 @@ def bytes_of_limiters():
     w.check(300, "A 3", cost=2)
     w.check(450, "A 2")
     w.check(451, "A 1")
-    w.save("01 01 03 05 e807  01  00 01 61  c303  03  ac02 02  9601 01  01 01")
+    w.save("03 01 03 05 e807  01  00 01 61  c303 00  03  ac02 02  9601 01  01 01")
     yield w
 
     w = World("bytes-of-a-stack", "A stack has one time and the state of each policy.", [fixed(5, 1000), bucket(5, 1)])
     w.check(3, "A 4 policy 1")
-    w.save("01 02  01 05 e807  02 05 01 e807  01  00 01 61  03  01  a01f")
+    w.save("03 02  01 05 e807  02 05 01 e807  01  00 01 61  03 00  01  e807")
     yield w
 
     why = "A key of 64 bytes is saved as it is, a longer one as its SHA-256. A joined list of parts is marked."
@@ -71,7 +71,7 @@ def bytes_of_limiters():
     ):
         w = World(f"bytes-of-a-key-{name}", why, fixed(5, 1000))
         w.check(0, "A 4", key=key)
-        w.save(f"01 01 01 05 e807  01  {written}  00  01")
+        w.save(f"03 01 01 05 e807  01  {written}  00 00  01")
         yield w
 
 
@@ -179,7 +179,7 @@ def times_ahead():
     w = World("sliding-window-ahead", why, sliding(6, 1000))
     grants = bytes_of([sliding(6, 1000)], ("a", 100, 1), ("a", 200, 1), ("a", 300, 1), ("a", 900, 2))
     w.restore(grants, 200, "1 0")
-    w.save("01 01 03 06 e807  01  00 01 61  c801  02  64 01  64 04")
+    w.save("03 01 03 06 e807  01  00 01 61  c801 00  02  64 01  64 04")
     w.check(200, "A 0 at 200 reset 900")
     w.check(200, "D 1000", cost=2)
     yield w

@@ -61,10 +61,6 @@ class Leases:
         self.store.reset()
         self.steps.append({"op": op, "now_ms": self.now_ms})
 
-    def forget_log(self) -> None:
-        self.store.forget_log()
-        self.steps.append({"op": "forget_log", "now_ms": self.now_ms})
-
     def as_data(self) -> dict:
         return {"name": self.name, "why": self.why, "lease_ms": self.store.lease_ms, "steps": self.steps}
 

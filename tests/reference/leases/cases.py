@@ -4,14 +4,14 @@ from leases.case import Leases
 from leases.store import WIDE_LIMIT
 
 NAME = "ids"
-PROBES = "Put, drop and bury in a store with lease IDs, alone and beside the anonymous grants of older processes."
+PROBES = "Put, drop and bury in a store with lease IDs, alone and on a key that holds anonymous grants."
 
 
 def cases() -> Iterator[Leases]:
     yield from repeated_commands()
     yield from renewals()
     yield from tombstones()
-    yield from older_processes()
+    yield anonymous_grants()
     yield from blocks_and_resets()
 
 
@@ -138,7 +138,7 @@ def tombstones() -> Iterator[Leases]:
     yield case
 
 
-def older_processes() -> Iterator[Leases]:
+def anonymous_grants() -> Leases:
     case = Leases("anonymous-grants", "Leases with and without IDs share the limit, also in one millisecond.", limit=3)
     case.check("allowed 2")
     case.put("a", "allowed 1")
@@ -149,26 +149,7 @@ def older_processes() -> Iterator[Leases]:
     case.release(0, 1)
     case.release(0, 0)
     case.drop("a", 1)
-    yield case
-
-    case = Leases("grant-taken-away", "An ID whose grant another process has released is not held.", limit=1)
-    case.put("a", "allowed 0")
-    case.release(0, 1)
-    case.at(1).check("allowed 0")
-    case.put("a", "denied")
-    case.drop("a", 0)
-    yield case
-
-    case = Leases("ids-left-behind", "IDs that an older process's reset leaves behind hold nothing.", limit=2)
-    case.put("a", "allowed 1")
-    case.put("b", "allowed 0")
-    case.at(1).forget_log()
-    case.put("a", "allowed 1")
-    case.check("allowed 0")
-    case.put("b", "denied")
-    case.drop("b", 0)
-    case.drop("a", 1)
-    yield case
+    return case
 
 
 def blocks_and_resets() -> Iterator[Leases]:

@@ -59,7 +59,7 @@ class LeaseStore:
         self.granted_at.clear()
         self.buried_at.clear()
 
-    # What a process without IDs does.
+    # Operations without an ID. A stored key can hold the anonymous grants of `check`.
 
     def check(self, limit: int, now_ms: int) -> dict:
         return self._limiter(limit).check(KEY, now_ms)
@@ -69,10 +69,6 @@ class LeaseStore:
 
     def block(self, for_ms: int, now_ms: int) -> dict:
         return self._limiter(WIDE_LIMIT).block(KEY, now_ms, for_ms)
-
-    def forget_log(self) -> None:
-        """Its reset in PostgreSQL, which leaves the IDs behind."""
-        self.rows.clear()
 
     def _release_grant(self, lease: str, now_ms: int) -> int:
         return self.release(self.granted_at[lease], now_ms) if lease in self.granted_at else 0

@@ -1,4 +1,4 @@
-"""Random traffic of leases: duplicated and late commands, beside the anonymous grants of older processes."""
+"""Random traffic of leases: duplicated and late commands, on a key that also holds anonymous grants."""
 
 from dice import Dice
 
@@ -39,8 +39,9 @@ def random_leases(seed: int, index: int) -> Leases:
             if made["kind"] == "allowed":
                 anonymous.append(made["at_ms"])
         elif action == "release" and anonymous:
-            # An older process can release a grant twice.
-            case.release(dice.one_of(anonymous[-5:]))
+            at_ms = dice.one_of(anonymous[-5:])
+            anonymous.remove(at_ms)
+            case.release(at_ms)
         duplicate_last(case, dice)
     return case
 
@@ -49,7 +50,7 @@ def disturb(case: Leases, dice: Dice) -> None:
     if dice.chance(60):
         case.block(dice.spread(1, case.store.lease_ms // 4))
     else:
-        dice.one_of([case.reset, case.forget_log])()
+        case.reset()
 
 
 def duplicate_last(case: Leases, dice: Dice) -> None:

@@ -1,4 +1,4 @@
-/** The commands of the package, and the export of its package.json. Released lines stay as they are. */
+/** The commands of the package. */
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 

@@ -1,5 +1,11 @@
-/** Concurrency limits. Released lines stay as they are. */
-import type { AcquireOptions, Concurrency, ConcurrencyOptions, Lease } from "ratelimit-rs/concurrency";
+/** Concurrency limits. */
+import type {
+  AcquireOptions,
+  Concurrency,
+  ConcurrencyOptions,
+  Lease,
+  ReservationOptions,
+} from "ratelimit-rs/concurrency";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit } from "ratelimit-rs/fetch";
 
@@ -21,6 +27,6 @@ await (other.ready(5000) satisfies Promise<void>);
 await (other.clear() satisfies Promise<void>);
 other.name satisfies string | undefined;
 concurrency(1, { deadlineMs: 1000, maxIdentities: 10, maxWaiters: 10, clock: () => 5 }).close();
-const reservation: import("ratelimit-rs/concurrency").ReservationOptions = { id: "run-1" };
+const reservation: ReservationOptions = { id: "run-1" };
 (await other.reserve("ada", reservation)).allowed satisfies boolean;
 (await other.release("ada", reservation)) satisfies boolean;

@@ -1,6 +1,5 @@
-// The released interface of limits in Durable Objects, and of views and lockouts in middlewares.
-import { Limiter, shared } from "ratelimit-rs";
-import { type RedisThroughOptions, redisThrough } from "ratelimit-rs";
+// Limits in Durable Objects, and of views and lockouts in middlewares.
+import { Limiter, type RedisThroughOptions, redisThrough, shared } from "ratelimit-rs";
 import { RateLimitStore } from "ratelimit-rs/cloudflare";
 import { rateLimit } from "ratelimit-rs/fetch";
 

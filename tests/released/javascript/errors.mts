@@ -1,4 +1,4 @@
-/** The error codes that only JavaScript has, and the members of `RateLimited`. Released lines stay as they are. */
+/** The error codes that only JavaScript has, and the members of `RateLimited`. */
 import assert from "node:assert/strict";
 import { Limiter, RateLimited, shared } from "ratelimit-rs";
 import { Limiter as WasmLimiter } from "ratelimit-rs/wasm";

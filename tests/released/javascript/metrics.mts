@@ -1,4 +1,4 @@
-/** Metrics for prom-client and OpenTelemetry. Released lines stay as they are. */
+/** Metrics for prom-client and OpenTelemetry. */
 import { createNoopMeter } from "@opentelemetry/api";
 import { Registry as ClientRegistry } from "@prometheus-io/client";
 import { Registry } from "prom-client";

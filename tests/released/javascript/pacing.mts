@@ -1,4 +1,4 @@
-/** The paced fetch. Released lines stay as they are. */
+/** The paced fetch. */
 import { Limiter, RateLimited, pacedFetch, shared } from "ratelimit-rs";
 import type { Decision, Details, KeyLike, PacedFetchOptions } from "ratelimit-rs";
 

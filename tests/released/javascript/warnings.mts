@@ -1,10 +1,15 @@
-/** The warning codes of the paced fetch, metrics and middleware. Released lines stay as they are. */
+/** The warning codes of the paced fetch, metrics and middleware. */
 import assert from "node:assert/strict";
+import { Controller, Get, Module } from "@nestjs/common";
+import { APP_FILTER, NestFactory } from "@nestjs/core";
+import { FastifyAdapter, type NestFastifyApplication } from "@nestjs/platform-fastify";
 import { createNoopMeter, type Meter } from "@opentelemetry/api";
 import Fastify from "fastify";
 import { Limiter, onWarning, pacedFetch } from "ratelimit-rs";
+import { rateLimit as forExpress, ipKeyGenerator } from "ratelimit-rs/express";
 import { type FastifyLimit, rateLimit, settle } from "ratelimit-rs/fastify";
 import { rateLimit as forFetch } from "ratelimit-rs/fetch";
+import { RateLimitModule } from "ratelimit-rs/nest";
 import { observe } from "ratelimit-rs/opentelemetry";
 
 const codes: string[] = [];
@@ -32,8 +37,6 @@ const meter: Meter = Object.create(createNoopMeter());
 for (const api of [limit, new Limiter("1/day")]) observe({ api }, meter);
 expectWarning("metrics");
 
-await requestAndSettle({ limit, cost: () => 0 });
-expectWarning("zero_estimate");
 await requestAndSettle({ limit, dryRun: true }, { limit });
 expectWarning("shared_counters");
 await requestAndSettle({ limit: "9/day", dryRun: true, cost: () => assert.fail() }, { limit });
@@ -52,11 +55,6 @@ const paced = pacedFetch(new Limiter("9/day"), { timeoutMs: 0 });
 globalThis.fetch = (input) => Promise.resolve().then(() => paced(input));
 await fetch("http://localhost/");
 expectWarning("global_fetch");
-
-import { Controller, Get, Module } from "@nestjs/common";
-import { APP_FILTER, NestFactory } from "@nestjs/core";
-import { FastifyAdapter, type NestFastifyApplication } from "@nestjs/platform-fastify";
-import { RateLimitModule } from "ratelimit-rs/nest";
 
 const keyed = Fastify();
 await keyed.register(rateLimit, { limit: "9/day", key: () => "ada" });
@@ -83,8 +81,6 @@ const proxied = Fastify();
 await proxied.register(rateLimit, { limit: "9/day" });
 await proxied.inject({ url: "/", headers: { "x-real-ip": "203.0.113.7" } });
 expectWarning("missing_forwarding_field");
-
-import { rateLimit as forExpress, ipKeyGenerator } from "ratelimit-rs/express";
 
 await forExpress("9/day").resetKey(ipKeyGenerator("2001:db8::1"));
 expectWarning("ignored_option");

@@ -1,4 +1,4 @@
-/** The types that every middleware exports, and the options that they share. Released lines stay as they are. */
+/** The types that every middleware exports, and the options that they share. */
 import { RateLimitStore } from "ratelimit-rs/cloudflare";
 import * as forExpress from "ratelimit-rs/express";
 import * as forFastify from "ratelimit-rs/fastify";

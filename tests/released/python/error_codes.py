@@ -1,4 +1,4 @@
-"""The attributes of errors. tests/released/rust pins every number and name. Released lines stay as they are."""
+"""The attributes of errors. tests/released/rust pins every number and name."""
 
 from collections.abc import Callable
 from typing import Any

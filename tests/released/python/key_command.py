@@ -1,4 +1,4 @@
-"""The JSON of `ratelimit key`, which needs a store that a service has opened. Released lines stay as they are."""
+"""The JSON of `ratelimit key`, which needs a store that a service has opened."""
 
 import json
 import subprocess

@@ -1,4 +1,4 @@
-"""Arguments that the other programs pass by position, and cluster metrics. Released lines stay as they are."""
+"""Arguments that the other programs pass by position."""
 
 import asyncio
 
@@ -6,7 +6,7 @@ import fastapi
 import httpx
 import ratelimit
 import requests
-from ratelimit import AllDecisions, Decision, Decisions, Limiter, SharedLimiter, Stats, Usage, metrics
+from ratelimit import AllDecisions, Decision, Decisions, Limiter, SharedLimiter, Stats, Usage
 from ratelimit.httpx import AsyncPacedTransport, PacedTransport
 from ratelimit.metrics import opentelemetry
 from ratelimit.requests import PacedAdapter
@@ -52,5 +52,3 @@ middleware = RateLimitMiddleware(app=fastapi.FastAPI(), limit=limit)
 assert assert_type(middleware.limit, RateLimit | None) is limit and isinstance(middleware.app, fastapi.FastAPI)
 
 opentelemetry.observe(limiters={"api": local})
-assert (metrics.CLUSTER_MEMBERS, metrics.CLUSTER_ROLE) == ("ratelimit_cluster_members", "ratelimit_cluster_role")
-assert_type(metrics.CLUSTER_MEMBERS_SAYS + metrics.CLUSTER_ROLE_SAYS, str)

@@ -1,4 +1,4 @@
-"""A program written for `ratelimit.web` and folders as released. Released lines stay as they are."""
+"""The middleware in each framework, and the file store."""
 
 import asyncio
 import sys

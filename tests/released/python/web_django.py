@@ -1,4 +1,4 @@
-"""Django's command `limits`, and dotted paths in its settings. Released lines stay as they are."""
+"""Django's command `limits`, and dotted paths in its settings."""
 
 import io
 
@@ -8,7 +8,6 @@ from django.core.management import call_command
 from django.http import HttpResponse
 from django.test import Client
 from django.urls import path
-from django.utils.module_loading import import_string
 from ratelimit import ManualClock
 from ratelimit.testing import route_limits
 
@@ -48,11 +47,3 @@ assert [each.name for each in route_limits()["GET /home"]] == ["site"]
 output = io.StringIO()
 call_command("limits", stdout=output)
 assert "site" in output.getvalue()
-
-for name in (
-    *("AnsweredRequest", "DecoratedRequest", "Denial", "DeniedView", "DjangoRequest", "Lease", "Limits", "RateLimit"),
-    *("RateLimitException", "RateLimited", "Route", "handle_request", "limit_target", "limit_view", "respond"),
-):
-    assert callable(import_string(f"ratelimit.web.django.{name}"))
-for name in ("AnsweredRequest", "DeniedView"):
-    assert import_string(f"ratelimit.web.django.{name}").__module__ == "ratelimit.web.django"

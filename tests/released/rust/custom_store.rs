@@ -1,9 +1,10 @@
-//! A user's own store, written with `Counts` or with `Apply`. `Apply` is hidden, but CONTRIBUTING.md recommended it.
+//! A user's own store, and the parts of core that it can build on.
 
 use ratelimit_any::Options;
-use ratelimit_core::driver::{Health, Operation, Reply, Times};
-use ratelimit_core::{DecidedBy, Decision, KeyRef, Limiter, Policy};
-use ratelimit_shared::{Answer, Applied, Apply, Counts, OpenError, Store, StoreError};
+use ratelimit_core::{
+    DecidedBy, Decision, Error, Hit, Increments, IncrementsError, KeyRef, Limiter, Policy, RecordError, Records,
+};
+use ratelimit_shared::{Answer, Counts, OpenError, Store, StoreError};
 use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,50 +41,33 @@ impl Counts for CustomCounts {
     }
 }
 
-#[derive(Debug)]
-struct CustomApply(Limiter, Arc<Health>);
-
-impl Apply for CustomApply {
-    fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        let _: (Option<u64>, u64, u64) = (times.at_ms, times.deadline_ms, times.send_until_ms);
-        let count = |count: u32| Ok(Reply::Count(count.into()));
-        // No wildcard: `Operation` is exhaustive, so a new variant breaks a user's store.
-        let reply = match operation {
-            Operation::Decide { key, cost, take: true } => self.0.check_cost(key, cost.into()).map(Reply::Decision),
-            Operation::Decide { key, cost, take: false } => self.0.peek_cost(key, cost.into()).map(Reply::Decision),
-            Operation::Remaining(key) => count(self.0.remaining(key)),
-            Operation::Refund { key, decision } | Operation::Release { key, decision } => {
-                count(self.0.refund(key, &decision))
-            }
-            Operation::Charge { key, cost } => self.0.charge(key, cost.into()).map(Reply::Decision),
-            Operation::Block { key, for_ms } => self.0.block(key, for_ms).map(Reply::Decision),
-            Operation::Reset(key) => count(self.0.reset(key).into()),
-            Operation::Clear => Ok(Reply::Done),
-            Operation::Sweep | Operation::Len => count(0),
-        };
-        Box::pin(ready(reply.map_err(StoreError::new)))
-    }
-
-    fn health(&self, _key: Option<KeyRef<'_>>) -> Arc<Health> {
-        self.1.clone()
-    }
-}
-
 #[test]
 fn a_custom_store_decides() -> Result<(), Box<dyn std::error::Error>> {
     const LIMIT: &str = "sliding 5/day";
     let counts = CustomCounts(LIMIT.parse()?);
-    let apply = CustomApply(LIMIT.parse()?, Arc::new(Health::default()));
     let _: bool = Counts::only_counts(&counts);
-    let _: Option<Arc<dyn Apply>> = Apply::with_policies(&apply, &[]);
-    let _: fn(&CustomApply, KeyRef<'_>) -> bool = Apply::can_release;
-    for store in [CustomStore(Arc::new(counts)), CustomStore(Arc::new(Applied(apply)))] {
-        let _: String = Store::describe(&store);
-        let options = Options::new().name("api").store(Arc::new(store)).deadline(Duration::from_secs(60));
-        let handle = options.open(&Policy::parse_stack(LIMIT)?)?;
-        let decision = handle.check_cost("ada", 2).wait()?;
-        assert_eq!((decision.decided_by, decision.degraded, decision.remaining), (DecidedBy::Store, false, 3));
-        assert_eq!(handle.refund("ada", &decision).wait()?, 2);
-    }
+    let store = CustomStore(Arc::new(counts));
+    let _: String = Store::describe(&store);
+    let handle = Options::new().name("api").store(Arc::new(store)).deadline(Duration::from_secs(60)).open_str(LIMIT)?;
+    let decision = handle.check_cost("ada", 2).wait()?;
+    assert_eq!((decision.decided_by, decision.degraded, decision.remaining), (DecidedBy::Store, false, 3));
+    assert_eq!(handle.refund("ada", &decision).wait()?, 2);
     Ok(())
+}
+
+#[expect(dead_code, reason = "it only has to compile")]
+fn records(records: &Records, record: &mut Vec<u8>) -> Result<(), RecordError> {
+    let decision: Decision = records.decide(record, 5_u64, 1_u64, true)?;
+    let _: u32 = records.refund(record, &decision, 5_u64)?;
+    let _: (u64, u64, &[Policy]) = (records.ends_at(record.as_slice())?, records.period_ms(), records.policies());
+    records.limit_times(record, 5_u64)
+}
+
+#[expect(dead_code, reason = "it only has to compile")]
+fn increments(policies: &[Policy], key: KeyRef<'_>) -> Result<Increments, IncrementsError> {
+    let increments: Increments = Increments::new("api", policies)?;
+    let _: Result<Increments, Error> = increments.with_policies(policies);
+    let _: (Hit, Decision, &[Policy]) =
+        (increments.hit(key, 5_u64), increments.decide(1_u64, 5_u64), increments.policies());
+    Ok(increments)
 }

@@ -6,11 +6,7 @@ fn features_keep_their_names() {
         ("core", "serde std tokio"),
         ("bindings/cli", "stores"),
         ("bindings/tower", "axum cluster postgres redis shared tonic"),
-        ("stores/any", "cluster folder postgres redis"),
-        ("stores/any", "serde tokio"),
-        ("stores/host", "tokio"),
-        ("stores/redis-script", "std"),
-        ("stores/shared", "connections network runtime"),
+        ("stores/any", "cluster folder postgres redis serde tokio"),
     ] {
         let path = format!("{}/../../{directory}/Cargo.toml", env!("CARGO_MANIFEST_DIR"));
         let manifest = std::fs::read_to_string(path).unwrap();

@@ -2,9 +2,7 @@
 
 use crate::is_plain;
 use ratelimit_any::{CallError, Handle, Options, Pending};
-use ratelimit_core::{
-    AsKey, Config, Decision, Decisions, Error, KeyRef, Limiter, Policy, RecordError, Records, WaitError,
-};
+use ratelimit_core::{AsKey, Config, Decision, Decisions, Error, KeyRef, Limiter, Policy, WaitError};
 use std::time::Duration;
 
 #[test]
@@ -32,18 +30,6 @@ fn in_a_limiter() -> Result<(), Error> {
 }
 
 #[test]
-fn in_records() -> Result<(), RecordError> {
-    let records = Records::new(&Policy::parse_stack("5/hour")?)?;
-    let view: Result<Records, Error> = records.with_policies(&Policy::parse_stack("9/hour")?);
-    let mut record: Vec<u8> = Vec::new();
-    let held: Decision = view?.charge(&mut record, 5_u64, 7_u64)?;
-    let change: Result<i64, RecordError> = records.settle(&mut record, &held, 5_u64, 2_u64);
-    let block: Result<Decision, RecordError> = records.block(&mut record, 5_u64, 1_000_u64);
-    assert_eq!((held.remaining, change?, block?.at_ms), (2, -5, 1_005));
-    Ok(())
-}
-
-#[test]
 fn in_a_handle() -> Result<(), CallError> {
     let options: Options = Options::new().lockout_ms(1_000_u64).set("lockout_ms", "2000").unwrap();
     let handle = options.open(&Policy::parse_stack("sliding 5/hour")?).unwrap();
@@ -56,5 +42,17 @@ fn in_a_handle() -> Result<(), CallError> {
     let parts: &[(&Handle, KeyRef<'_>, u64)] = &[(&handle, "bob".as_key(), 1)];
     let _: [Pending<Result<ratelimit_any::Decisions, CallError>>; 2] =
         [ratelimit_any::check_all(parts), ratelimit_any::consume_all(parts, Some(Duration::ZERO))];
+    Ok(())
+}
+
+#[test]
+fn a_view_gives_a_bucket_another_capacity_and_rate() -> Result<(), CallError> {
+    let (slow, fast) = ("bucket 10 + 1/day", "bucket 1000 + 1/hour");
+    let limiter: Limiter = slow.parse()?;
+    assert_eq!(limiter.charge_at("ada", 0, 10)?.remaining, 0);
+    assert_eq!(limiter.with_limits(fast)?.charge_at("ada", 5 * 3_600_000, 1)?.remaining, 994);
+    let handle = Options::new().open_str(slow).unwrap();
+    assert_eq!(handle.charge("ada", 10).wait()?.remaining, 0);
+    assert_eq!(handle.with_limits(fast)?.charge("ada", 1).wait()?.remaining, 989);
     Ok(())
 }

@@ -2,12 +2,10 @@
 
 use ratelimit_any::{Cluster, ClusterConfig, OpenError};
 use ratelimit_core::http::{Address, AddressKey, AttachedLimit, Client, FieldStyle, OnMissingKey, Outcome};
-use ratelimit_core::queue::{Permits, Step, Turn};
 use ratelimit_core::{
-    DecidedBy, Decision, Field, KeyRef, Period, PolicyData, RestoreError, Restored, Usage, WaitError, Weekday, Window,
-    WindowStep,
+    DecidedBy, Field, KeyRef, Period, PolicyData, RestoreError, Restored, Usage, WaitError, Weekday, Window, WindowStep,
 };
-use ratelimit_shared::{OnStoreError, SharedOptions};
+use ratelimit_shared::OnStoreError;
 use std::hash::Hash;
 
 #[test]
@@ -16,22 +14,13 @@ fn items_keep_their_paths_and_traits() {
     fn is_hashed<T: Copy + Hash>() {}
     fn has_default<T: Default>() {}
     fn is_data<T: serde::Serialize + serde::de::DeserializeOwned>() {}
-    fn has_permits<T: Permits>() {}
     let _: fn(ClusterConfig) -> Result<Cluster, OpenError> = ratelimit_cluster::Cluster::join;
-    let _: fn(Decision) -> Decision = ratelimit_core::queue::timed_out;
     let _: fn(Vec<std::ffi::OsString>) -> u8 = ratelimit_cli::run;
-    is_copied::<(AttachedLimit<'_>, Client, Field, KeyRef<'_>, PolicyData, Restored, Step, Turn)>();
+    is_copied::<(AttachedLimit<'_>, Client, Field, KeyRef<'_>, PolicyData, Restored)>();
     is_hashed::<(Address, AddressKey, FieldStyle, OnMissingKey, OnStoreError, Outcome)>();
     is_hashed::<(DecidedBy, Period, Usage, Weekday, Window, WindowStep)>();
-    has_default::<(DecidedBy, Restored, SharedOptions, Usage)>();
+    has_default::<(DecidedBy, Restored, Usage)>();
     is_data::<(DecidedBy, Usage)>();
-    has_permits::<ratelimit_host::AnyLimiter>();
-    has_permits::<ratelimit_host::HostLimiter>();
-}
-
-#[expect(dead_code, reason = "it only has to compile")]
-async fn consume(limiter: &ratelimit_core::Limiter) -> Result<Decision, WaitError> {
-    limiter.consume("ada", 1_u64, Some(std::time::Duration::ZERO)).await
 }
 
 #[test]

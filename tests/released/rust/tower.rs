@@ -50,6 +50,7 @@ fn keys_and_bodies_are_made() {
     ];
     assert!(keys[0] == keys[1] && keys[0].as_key().bytes() == b"ada");
     let _: axum::body::Body = RefusalBody::of(Bytes::new());
+    assert_eq!(<String as RefusalBody>::of("denied".into()), "denied");
     is_shared::<KeyFrom>();
     is_shared::<Limited>();
     is_shared::<RateLimitLayer>();

@@ -7,30 +7,18 @@ use axum::http::request::Parts;
 use ratelimit_core::http::{
     AttachedLimit, HeaderField, Refusal, ResponseParts, Terms, TermsOptions, missing_header_warning, respond,
 };
-use ratelimit_core::{Decision, Error, Policy};
+use ratelimit_core::{Decision, Error};
 use ratelimit_tower::ratelimit_any::{Handle, OpenError};
-use ratelimit_tower::{BoxFuture, KeyFrom, RateLimitLayer, RequestKey, SharedLimited, SharedLimiter, decisions};
-use std::num::NonZeroU32;
+use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer, SharedLimited, decisions};
 
-#[derive(Debug)]
-struct CustomLimiter(Handle);
-
-impl SharedLimiter for CustomLimiter {
-    fn policies(&self) -> &[Policy] {
-        SharedLimiter::policies(&self.0)
-    }
-
-    fn check<'a>(&'a self, key: &'a RequestKey, cost: NonZeroU32) -> BoxFuture<'a, Decision> {
-        SharedLimiter::check(&self.0, key, cost)
-    }
-
-    fn refund<'a>(&'a self, key: &'a RequestKey, decision: &'a Decision) -> BoxFuture<'a, ()> {
-        SharedLimiter::refund(&self.0, key, decision)
-    }
-}
+type Choose<T> = fn(&Parts) -> Result<Option<T>, Box<dyn std::error::Error + Send + Sync>>;
 
 fn layer(handle: Handle, key: KeyFrom) -> Result<RateLimitLayer, Error> {
-    let _: fn(&ratelimit_shared::Shared) -> bool = SharedLimiter::only_counts;
+    let _: fn(Choose<Limited>, KeyFrom) -> RateLimitLayer = RateLimitLayer::try_choose;
+    let _: fn(Choose<SharedLimited>, KeyFrom) -> RateLimitLayer = RateLimitLayer::try_choose_shared;
+    let _: fn(&Limited, &str) -> Result<Limited, Error> = Limited::with_limits;
+    let _: fn(&SharedLimited, &str) -> Result<SharedLimited, Error> = SharedLimited::with_limits;
+    let _: fn(SharedLimited, KeyFrom) -> RateLimitLayer = RateLimitLayer::shared;
     let _: fn(&Extensions) -> Vec<Decision> = decisions;
     let _: Result<RateLimitLayer, OpenError> = RateLimitLayer::open("5/minute", "api", "memory://", key.clone());
     let limited: SharedLimited = SharedLimited::from_handle(handle, &TermsOptions::default())?;

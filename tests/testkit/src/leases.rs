@@ -1,7 +1,7 @@
 //! Cases of leases with IDs.
 //!
 //! A case runs its steps on one key of a store, under `sliding 99991/lease_ms`. `limit` is that of a view. `check` and
-//! `release` take and return an anonymous grant. `forget_log` deletes the key's log, and leaves its IDs.
+//! `release` take and return an anonymous grant.
 
 #![allow(missing_docs, reason = "the words are the contract's own")]
 
@@ -38,7 +38,6 @@ pub enum Command {
     Block { for_ms: u64, expect: Decision },
     Reset,
     Clear,
-    ForgetLog,
 }
 
 #[derive(Clone, Copy, Debug)]

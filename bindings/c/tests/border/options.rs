@@ -6,7 +6,6 @@ use super::waiting::{cancel, consume, expect_order, next, start};
 use super::*;
 use ratelimit::ratelimit_decider::*;
 use std::ffi::{c_char, c_void};
-use std::mem::offset_of;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Sender, channel};
 
@@ -96,9 +95,6 @@ fn a_wrong_option_is_named() {
     }
     let missing = ratelimit_config { option_count: 1, ..config(&DAILY) };
     assert_eq!(open(&missing).0, RATELIMIT_NULL_POINTER);
-    let (status, _, earlier) = open(&ratelimit_config { size: offset_of!(ratelimit_config, options), ..missing });
-    assert_eq!(status, RATELIMIT_OK, "a config of an earlier header ends before the options");
-    free(earlier);
 }
 
 #[test]

@@ -150,9 +150,17 @@ fn a_server_that_does_not_answer_makes_decisions_degraded() {
 /// An error is its status and message.
 type Joined = Result<*mut ratelimit_cluster, (ratelimit_status, &'static str)>;
 
-/// Joins a cluster of this test at a free port, with a config of the first header.
+/// Joins a cluster of this test at a free port.
 fn join(listen: &str, secret: &[u8]) -> Joined {
-    join_with(listen, secret, &[], offset_of!(ratelimit_cluster_config, options))
+    join_with(listen, secret, &[], size_of::<ratelimit_cluster_config>())
+}
+
+#[test]
+fn a_cluster_config_of_another_size_is_refused() {
+    let (size, known) = (offset_of!(ratelimit_cluster_config, options), size_of::<ratelimit_cluster_config>());
+    let (status, message) = join_with("127.0.0.1:0", &[], &[], size).unwrap_err();
+    assert_eq!(status, RATELIMIT_CONFIG_SIZE);
+    assert_eq!(message, format!("config.size is {size}, must be {known}, the size of a ratelimit_cluster_config"));
 }
 
 fn join_with(listen: &str, secret: &[u8], options: &[ratelimit_option], size: usize) -> Joined {

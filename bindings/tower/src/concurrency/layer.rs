@@ -54,10 +54,7 @@ impl ConcurrencyLayer {
         ConcurrencyLayer(self.0.skip(function))
     }
 
-    /// Sets whether CORS preflight requests take a place. By default they do not.
-    ///
-    /// A request whose headers announce a body, or that has `Cookie` or `Authorization`, always counts. Set
-    /// this if a handler takes all methods and acts on the URL or on other headers, such as an API key.
+    /// Sets whether CORS preflights take the same places as other requests. By default they have places of their own.
     #[must_use]
     pub fn count_preflight(self, count_preflight: bool) -> ConcurrencyLayer {
         ConcurrencyLayer(self.0.count_preflight(count_preflight))

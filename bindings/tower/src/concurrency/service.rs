@@ -5,12 +5,13 @@ use crate::attached::Attached;
 use crate::body::RefusalBody;
 use crate::charge::{Charge, denial_response, error_response, follow, skip};
 use crate::key::BoxFuture;
+use crate::preflight;
 use crate::settings::{Chosen, Picked, Settings};
 use http::request::Parts;
 use http::{Request, Response};
 use ratelimit_any::{AcquireError, Lease};
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 use tower_service::Service;
 
 /// A service with a limit on its requests in flight, created by [`ConcurrencyLayer`].
@@ -40,10 +41,15 @@ where
         let clone = self.clone();
         let ConcurrencyService { mut inner, layer } = std::mem::replace(self, clone);
         Box::pin(async move {
-            let is_exempt = layer.settings().exempts(&request);
+            let is_preflight = layer.settings().counts_apart(&request);
             let (mut parts, body) = request.into_parts();
             let outer = Attached::outer(&mut parts.extensions);
-            let Some((charge, lease)) = acquire(layer.settings(), &parts, is_exempt, outer.clone()).await else {
+            let acquired = match is_preflight {
+                // Boxed, so that the futures of other requests stay small.
+                true => Some(Box::pin(acquire_for_preflight(layer.settings(), &parts, outer.clone())).await),
+                false => acquire(layer.settings(), &parts, outer.clone()).await,
+            };
+            let Some((charge, mut lease)) = acquired else {
                 return Ok(error_response(layer.settings(), outer));
             };
             if charge.is_denied {
@@ -53,6 +59,12 @@ where
             // A disconnect drops this future: first the handler, then the lease.
             let mut response = inner.call(Request::from_parts(parts, body)).await?;
             charge.settle(&mut response);
+            if charge.is_preflight
+                && preflight::is_answered(response.status(), response.headers())
+                && let Some(lease) = lease.take()
+            {
+                release_preflight(&charge, lease);
+            }
             Ok(response.map(|body| LeasedBody::new(body, lease)))
         })
     }
@@ -62,10 +74,9 @@ where
 async fn acquire(
     settings: &Arc<Settings>,
     parts: &Parts,
-    is_exempt: bool,
     outer: Option<Arc<Attached>>,
 ) -> Option<(Charge, Option<Lease>)> {
-    let skips = is_exempt || settings.skips(parts);
+    let skips = !settings.enabled || settings.skips(parts);
     let picked = if skips { Picked::None } else { settings.pick(parts)? };
     let Some(Chosen::Concurrency(limited)) = settings.picked(&picked).filter(|_| !skips) else {
         return Some((skip(settings, picked, outer), None));
@@ -80,4 +91,46 @@ async fn acquire(
         },
     };
     Some((follow(settings, picked, key, decision, Some(parts), outer), lease))
+}
+
+/// Takes a place for a preflight under a key of its own, unless it is free.
+async fn acquire_for_preflight(
+    settings: &Arc<Settings>,
+    parts: &Parts,
+    outer: Option<Arc<Attached>>,
+) -> (Charge, Option<Lease>) {
+    if let Some((picked, own_key)) = preflight::limit_and_key(settings, parts).await
+        && let Some(Chosen::Concurrency(limited)) = settings.picked(&picked)
+    {
+        let key = preflight::key_of(&own_key);
+        match limited.0.jobs.acquire_for_request(&key).await {
+            Ok(lease) => return (preflight::charge(settings, picked, key, *lease.decision(), outer), Some(lease)),
+            Err(AcquireError::Denied(denial)) => {
+                return (preflight::charge(settings, picked, key, denial, outer), None);
+            }
+            Err(_) => {}
+        }
+    }
+    (skip(settings, Picked::None, outer), None)
+}
+
+/// Releases the lease of an answered preflight, and its key's place under the store's cap.
+///
+/// Memory and the file store finish at once. The response cannot wait for a cluster: its body may not be `Send`.
+#[cold]
+fn release_preflight(charge: &Charge, lease: Lease) {
+    let (Some(Chosen::Concurrency(limited)), Some(key)) = (charge.attached.limited(), &charge.key) else { return };
+    let (handle, key) = (limited.0.jobs.handle().clone(), key.clone());
+    let released = lease.release();
+    let mut release = Box::pin(async move {
+        released.await;
+        if handle.caps_keys() {
+            preflight::forget_if_idle(&handle, &key).await;
+        }
+    });
+    if release.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending()
+        && let Ok(runtime) = tokio::runtime::Handle::try_current()
+    {
+        runtime.spawn(release);
+    }
 }

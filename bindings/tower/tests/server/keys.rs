@@ -77,3 +77,13 @@ async fn several_parts_are_one_key_that_no_other_list_meets() {
         assert!(limit.limiter().reset(Key::parts(&parts)));
     }
 }
+
+#[tokio::test]
+async fn a_credential_is_a_digest_also_as_a_part() {
+    let limit = limited("1/minute", "site");
+    let key = KeyFrom::all([KeyFrom::header(http::header::AUTHORIZATION), by_header()]);
+    let address = serve(app(RateLimitLayer::new(limit.clone(), key))).await;
+    assert_eq!(statuses(address, "/", &[("authorization", "Bearer abc"), ("x-api-key", "ada")], 1).await, [200]);
+    let digest = "c355dce96c1612880d11940ffdd9014d386c253e0c3652a6cd06a7226f7bd2b6";
+    assert_eq!(limit.limiter().remaining(Key::parts(&[digest, "ada"])), 0);
+}

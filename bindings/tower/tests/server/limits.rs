@@ -4,11 +4,11 @@ use crate::world::{ask, by_ip, get, item, limited, limiter, serve, statuses};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::Path;
-use axum::routing::{any, get as on_get};
+use axum::routing::get as on_get;
 use bytes::Bytes;
-use http::{HeaderName, Method, Response, StatusCode};
-use ratelimit_core::http::{OnMissingKey, TermsOptions};
-use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer};
+use http::{Method, Response, StatusCode};
+use ratelimit_core::http::TermsOptions;
+use ratelimit_tower::{Limited, RateLimitLayer};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -110,27 +110,4 @@ async fn the_fields_are_there_whatever_the_handler_answers() {
     }
     assert_eq!(ask(address, Method::POST, "/own", &[]).await.status, StatusCode::METHOD_NOT_ALLOWED);
     assert_eq!(get(address, "/own").await.field("ratelimit"), item("site", 2, 60));
-}
-
-#[tokio::test]
-async fn a_cors_preflight_is_neither_charged_nor_refused_unless_it_counts() {
-    let preflight = [("origin", "https://example.com"), ("access-control-request-method", "POST")];
-    let options = async |address, fields: &[(&str, &str)]| ask(address, Method::OPTIONS, "/", fields).await;
-    let route = || Router::new().route("/", any(|| async { "hello" }));
-    let header = || KeyFrom::header(HeaderName::from_static("x-api-key"));
-    let function = || KeyFrom::request(|_| Some("key"));
-    for key in [by_ip(), header(), function()] {
-        let limit = limited("0/minute", "site");
-        let layer = RateLimitLayer::new(limit.clone(), key).on_missing_key(OnMissingKey::Deny);
-        let address = serve(route().layer(layer.clone())).await;
-        let answer = options(address, &preflight).await;
-        assert_eq!((answer.status, answer.field("ratelimit")), (StatusCode::OK, ""));
-        assert_eq!(limit.limiter().stats().exceeds_limit, 0);
-        for other in [&preflight[..1], &preflight[1..], &[]] {
-            assert!(options(address, other).await.status.is_client_error(), "no preflight: {other:?}");
-        }
-        assert!(ask(address, Method::POST, "/", &preflight).await.status.is_client_error(), "nor is this");
-        let counts = serve(route().layer(layer.count_preflight(true))).await;
-        assert!(options(counts, &preflight).await.status.is_client_error());
-    }
 }

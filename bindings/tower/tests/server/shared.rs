@@ -6,20 +6,18 @@ use axum::Router;
 use axum::body::Body;
 use axum::routing::get;
 use http::{Request, Response, StatusCode};
-use ratelimit_any::{Handle, Options, SwapStore};
+use ratelimit_any::{Handle, Increment, Options, SwapStore};
 use ratelimit_core::http::TermsOptions;
 use ratelimit_core::{Config, Hit, Limiter, ManualClock, Policy};
-use ratelimit_shared::{Increment, SharedOptions};
-use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer, SharedLimited, SharedLimiter};
+use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer, SharedLimited};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tower_service::Service;
 
 /// Makes an application with a limit for each user.
-fn app(limiter: Arc<impl SharedLimiter>) -> Router {
-    let limited = SharedLimited::new(limiter, &TermsOptions::default()).expect("the terms are right");
-    app_with(RateLimitLayer::shared(limited, by_user()))
+fn app(limiter: Handle) -> Router {
+    app_with(RateLimitLayer::from_handle(limiter, by_user()).expect("the name is valid"))
 }
 
 fn by_user() -> KeyFrom {
@@ -49,9 +47,8 @@ async fn requests_wait_for_the_answer_of_a_store() {
             answer
         }
     });
-    let policies = Policy::parse_stack("2/360d").expect("a policy");
-    let limiter = SharedOptions::new().deadline(DEADLINE).open(&policies, "test", &store);
-    let mut app = app(Arc::new(limiter.expect("the store counts fixed windows")));
+    let limiter = Options::new().name("test").store(Arc::new(store)).deadline(DEADLINE).open_str("2/360d");
+    let mut app = app(limiter.expect("the store counts fixed windows"));
     for expected in [200, 200, 429] {
         let response = ask(&mut app, "/", "ada").await;
         assert_eq!((response.status().as_u16(), response.headers().contains_key("ratelimit")), (expected, true));
@@ -64,12 +61,12 @@ async fn requests_wait_for_the_answer_of_a_store() {
 #[tokio::test]
 async fn an_outer_store_that_only_counts_is_shown_without_a_rollback() -> Result<(), Box<dyn std::error::Error>> {
     let store = Increment::new(|_: Hit| async { Ok::<_, String>(1) });
-    let outer = SharedOptions::new().deadline(DEADLINE).open(&Policy::parse_stack("5/360d")?, "test", &store)?;
-    let outer = RateLimitLayer::shared(SharedLimited::new(Arc::new(outer), &TermsOptions::default())?, by_user());
+    let outer = Options::new().name("outer").store(Arc::new(store)).deadline(DEADLINE).open_str("5/360d")?;
+    let outer = RateLimitLayer::from_handle(outer, by_user())?;
     let inner = RateLimitLayer::new(Limited::new("0/day".parse::<Limiter>()?, &TermsOptions::default())?, by_user());
     let denied = ask(&mut app_with(inner).layer(outer), "/", "ada").await;
     assert_eq!(denied.status(), 429);
-    assert!(denied.headers()["ratelimit"].to_str()?.starts_with(r#""default";a=4;"#), "{denied:?}");
+    assert!(denied.headers()["ratelimit"].to_str()?.starts_with(r#""outer";a=4;"#), "{denied:?}");
     Ok(())
 }
 
@@ -77,19 +74,18 @@ async fn an_outer_store_that_only_counts_is_shown_without_a_rollback() -> Result
 #[tokio::test]
 async fn a_request_is_refunded_to_a_limiter_in_a_folder() {
     let folder = tempfile::tempdir().expect("a folder");
-    let policies = Policy::parse_stack("sliding 2/day").expect("a policy");
-    let limiter = Arc::new(ratelimit_host::HostLimiter::open(folder.path(), "test", &policies).expect("it is new"));
-    let mut app = app(Arc::clone(&limiter));
+    let limiter = Options::new().name("test").folder(folder.path()).open_str("sliding 2/day").expect("it is new");
+    let mut app = app(limiter.clone());
     assert_eq!(ask(&mut app, "/missing", "ada").await.status(), 404);
-    assert_eq!(limiter.remaining("ada"), 2);
+    assert_eq!(limiter.remaining("ada").await, Ok(2));
     let statuses = [ask(&mut app, "/", "ada").await, ask(&mut app, "/", "ada").await, ask(&mut app, "/", "ada").await];
     assert_eq!(statuses.map(|response| response.status().as_u16()), [200, 200, 429]);
 
-    let limited = SharedLimited::new(Arc::clone(&limiter), &TermsOptions::default()).expect("the terms are right");
+    let limited = SharedLimited::from_handle(limiter.clone(), &TermsOptions::default()).expect("the terms are right");
     let none = RateLimitLayer::shared(limited.with_limits("sliding 0/day").expect("it fits"), by_user());
     let mut nested = app_with(none).layer(RateLimitLayer::shared(limited, by_user()));
     assert_eq!(ask(&mut nested, "/", "bob").await.status(), 429);
-    assert_eq!(limiter.remaining("bob"), 2);
+    assert_eq!(limiter.remaining("bob").await, Ok(2));
 }
 
 #[tokio::test]

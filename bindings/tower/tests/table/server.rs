@@ -6,8 +6,9 @@ use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
+use http::header::ACCESS_CONTROL_ALLOW_METHODS;
 use http::request::Parts;
-use http::{Extensions, HeaderMap, HeaderName, StatusCode};
+use http::{Extensions, HeaderMap, HeaderName, HeaderValue, StatusCode};
 use ratelimit_any::{Handle, Options};
 use ratelimit_core::http::{ClientOptions, TermsOptions, TrustedProxies};
 use ratelimit_core::{Config, DEFAULT_MAX_IDENTITIES, Limiter, ManualClock, Policy};
@@ -64,6 +65,9 @@ fn layer(limit: &Value, limiters: &mut Limiters) -> Result<RateLimitLayer> {
         None => open(limit, name, policies)?,
     };
     limiters.insert(name.to_owned(), handle.clone());
+    if let Some(key) = limit["blocked"].as_str() {
+        let _ = handle.block(key, 3_600_000).wait()?;
+    }
     if let Some(limiter) = handle.memory() {
         // Another handle to the same counters.
         let limited = Limited::new(limiter.with_policies(limiter.policies())?, &terms)?;
@@ -102,6 +106,7 @@ fn key(word: &str) -> Result<KeyFrom> {
         "peer" => KeyFrom::ip(&ClientOptions::default())?,
         "proxy" => KeyFrom::ip(&ClientOptions { trusted_proxies: TrustedProxies::Hops(1), ..Default::default() })?,
         "header" => KeyFrom::header(HeaderName::from_static("x-key")),
+        "Authorization" | "PROXY-AUTHORIZATION" | "cookie" => KeyFrom::header(word.parse()?),
         "host" => KeyFrom::header(http::header::HOST),
         "function" => KeyFrom::request(|parts| header::<String>(&parts.headers, "x-user")),
         "list" => KeyFrom::all([key("header")?, key("function")?]),
@@ -137,8 +142,10 @@ fn header<T: FromStr>(headers: &HeaderMap, name: &str) -> Option<T> {
     headers.get(name)?.to_str().ok()?.parse().ok()
 }
 
-async fn answer(headers: HeaderMap, extensions: Extensions) -> (StatusCode, String) {
+async fn answer(headers: HeaderMap, extensions: Extensions) -> (StatusCode, HeaderMap, String) {
+    let mut own = HeaderMap::new();
     match header::<String>(&headers, "x-end").as_deref() {
+        Some("cors") => _ = own.insert(ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("POST")),
         Some("throw") => panic!("broken"),
         Some("timeout") => std::future::pending().await,
         Some("cancel") => {
@@ -152,7 +159,7 @@ async fn answer(headers: HeaderMap, extensions: Extensions) -> (StatusCode, Stri
         _ => {}
     }
     let remaining: Vec<_> = decisions(&extensions).iter().map(|decision| decision.remaining.to_string()).collect();
-    (header(&headers, "x-status").unwrap_or(StatusCode::OK), format!("remaining={}", remaining.join(",")))
+    (header(&headers, "x-status").unwrap_or(StatusCode::OK), own, format!("remaining={}", remaining.join(",")))
 }
 
 async fn usage(State(limiters): State<Arc<Limiters>>, headers: HeaderMap) -> String {

@@ -40,7 +40,7 @@ pub const PARTS: [Part; 12] = [
     Part {
         name: "http",
         parent: ROOT,
-        methods: "make_client client header_key make_terms free_terms respond missing_key refunds",
+        methods: "make_client client header_key credential_key make_terms free_terms respond missing_key refunds",
     },
     Part { name: "pause", parent: ROOT, methods: "pause_ms" },
     Part { name: "testing", parent: STORES, methods: "stand_in clear_memory" },

@@ -70,7 +70,7 @@ fn warnings_about_one_limit_pass_unchanged() {
     for state in [
         "cannot be used, so charges and blocks may be lost: connection refused",
         "is busy, so refunds may be lost: out of memory",
-        "is outdated, so calls are allowed: the leader runs an older release",
+        "is outdated, so calls are allowed: the store runs another version",
         "is full",
         "was used with \"fixed 5/day\" within the last day",
     ] {

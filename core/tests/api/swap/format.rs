@@ -10,8 +10,12 @@ use serde_json::{Value, json};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::task::Waker;
 
-fn cases() -> Vec<Value> {
-    let fixture: Value = serde_json::from_str(include_str!("../../../../tests/data/swap-format-1.json")).unwrap();
+const FIXTURE: &str = include_str!("../../../../tests/data/swap-format.json");
+/// Values with records of versions 1 and 2. Users' databases hold such values, so this file must never change.
+const FROZEN: &str = include_str!("../../../../tests/data/swap-format-1.json");
+
+fn cases(fixture: &str) -> Vec<Value> {
+    let fixture: Value = serde_json::from_str(fixture).unwrap();
     ["rate_limits", "reservations", "tombstones"].map(|list| fixture[list].as_array().unwrap().clone()).concat()
 }
 
@@ -112,10 +116,14 @@ impl Replay<'_> {
         }
     }
 
+    fn value(&self) -> String {
+        self.process.database.values().pop().unwrap_or("00".into())
+    }
+
     fn assert_step(&mut self, step: &Value) {
         let place = format!("{}: {step}", self.case["why"]);
         assert_eq!(self.run(step), step["result"], "{place}");
-        assert_eq!(self.process.database.values().pop().unwrap_or("00".into()), text(step, "value"), "{place}");
+        assert_eq!(self.value(), text(step, "value"), "{place}");
         let expiries: Vec<_> = self.swaps.drain(..).map(|swap| swap.write.unwrap().expires_at_ms).collect();
         let expected = step["expires_in_ms"].as_u64().map(|ms| number(step, "now_ms") + ms);
         assert_eq!(expiries, Vec::from_iter(expected), "{place}");
@@ -124,7 +132,7 @@ impl Replay<'_> {
 
 #[test]
 fn the_keys_values_and_expiries_of_the_fixture_are_written() {
-    let cases = cases();
+    let cases = cases(FIXTURE);
     assert_eq!(cases.iter().map(|case| text(case, "storage_key").len()).max(), Some(187));
     for case in &cases {
         let mut replay = Replay::new(case, None);
@@ -134,9 +142,34 @@ fn the_keys_values_and_expiries_of_the_fixture_are_written() {
 
 #[test]
 fn a_new_process_continues_from_each_value_of_the_fixture() {
-    for case in &cases() {
+    for case in &cases(FIXTURE) {
         for pair in case["steps"].as_array().unwrap().windows(2) {
             Replay::new(case, Some(text(&pair[0], "value"))).assert_step(&pair[1]);
+        }
+    }
+}
+
+/// Returns a query that rewrites the whole value of a step's key.
+fn write_for(step: &Value) -> Query<()> {
+    match step["id"].is_string() {
+        true => Query::Lease { key: (), id: LeaseId([7; 12]), action: LeaseAction::Put },
+        false => Query::Apply(Operation::Charge { key: (), cost: 1 }),
+    }
+}
+
+#[test]
+fn each_frozen_value_is_read_as_the_state_that_its_steps_leave() {
+    for case in &cases(FROZEN) {
+        let mut replay = Replay::new(case, None);
+        for step in case["steps"].as_array().unwrap() {
+            let place = format!("{}: {step}", case["why"]);
+            assert_eq!(replay.run(step), step["result"], "{place}");
+            let [frozen, replayed] = [text(step, "value"), &replay.value()].map(|value| {
+                let mut next = Replay::new(case, Some(value));
+                next.process.database.clock.set(number(step, "now_ms")).unwrap();
+                (next.send(write_for(step)).unwrap(), next.value())
+            });
+            assert_eq!(frozen, replayed, "{place}");
         }
     }
 }
@@ -165,7 +198,7 @@ fn mutate(value: &str, mut below: impl FnMut(usize) -> usize) -> String {
 
 #[test]
 fn a_mutated_value_is_usable_or_kept_until_a_reset() {
-    let (cases, seed, mut count, mut unreadable) = (cases(), seed(), 0_u64, 0);
+    let (cases, seed, mut count, mut unreadable) = ([cases(FIXTURE), cases(FROZEN)].concat(), seed(), 0_u64, 0);
     let mut below = |bound: usize| {
         count += 1;
         let random = BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, count));
@@ -179,10 +212,7 @@ fn a_mutated_value_is_usable_or_kept_until_a_reset() {
         let value = mutate(text(step, "value"), &mut below);
         let place = format!("RATELIMIT_SEED={seed}: {value:?} in {}", case["why"]);
         let mut replay = Replay::new(case, Some(&value));
-        let write = match step["id"].is_string() {
-            true => Query::Lease { key: (), id: LeaseId([7; 12]), action: LeaseAction::Put },
-            false => Query::Apply(Operation::Charge { key: (), cost: 1 }),
-        };
+        let write = write_for(step);
         match replay.send(write) {
             Ok(_) => assert!(replay.send(write).is_ok(), "what it has written is unreadable; {place}"),
             Err(failure) => {

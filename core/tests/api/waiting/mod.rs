@@ -3,7 +3,6 @@
 mod calls;
 #[cfg(feature = "tokio")]
 mod paused;
-mod queue;
 #[cfg(feature = "tokio")]
 mod stalled;
 #[cfg(feature = "std")]

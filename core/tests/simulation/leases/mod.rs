@@ -39,18 +39,13 @@ fn new_setup(random: &mut Random) -> Setup {
 fn new_world(seed: u64) -> World {
     let mut random = Random(seed);
     let setup = new_setup(&mut random);
-    let has_ids: &[bool] = match seed % 5 {
-        0 => &[],
-        1 => &[false; 3],
-        2 => &[true, true, false],
-        _ => &[true; 3],
+    let (processes, has_ids) = match seed % 5 {
+        0 => (0, false),
+        1 => (3, false),
+        _ => (3, true),
     };
-    let kinds = has_ids.iter().map(|has_ids| StoreKind {
-        has_ids: *has_ids,
-        has_connections: random.one_in(2),
-        is_swap: false,
-    });
-    let kinds: Vec<_> = kinds.collect();
+    let kinds: Vec<_> =
+        (0..processes).map(|_| StoreKind { has_ids, has_connections: random.one_in(2), is_swap: false }).collect();
     World::new(random, setup, &kinds)
 }
 

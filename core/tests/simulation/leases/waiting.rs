@@ -23,9 +23,9 @@ fn a_queue_drains_although_calls_arrive_faster_than_round_trips() {
 
 #[test]
 fn waiters_that_check_together_are_served_in_order() {
-    seeds::run(0..10_u64, |seed| {
-        let mut world =
-            World::new(Random(seed), Setup { reorders: seed % 2 == 1, ..PLAIN }, &[CLIENT, SERVER, ANONYMOUS]);
+    seeds::run(0..12_u64, |seed| {
+        let kinds = if seed % 3 == 0 { [ANONYMOUS; 3] } else { [CLIENT, SERVER, CLIENT] };
+        let mut world = World::new(Random(seed), Setup { reorders: seed % 2 == 1, ..PLAIN }, &kinds);
         for call in 0..150 {
             let timeout_ms = world.random.pick(&[300, 60_000, 60_000]);
             world.acquire(call % 3, 12, timeout_ms, 60);

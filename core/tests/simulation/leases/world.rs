@@ -16,7 +16,7 @@ pub(super) const LEASE_MS: u64 = 3_000;
 pub(super) const TICK_MS: u64 = 10;
 pub(super) const DEADLINE_MS: u64 = 200;
 
-/// How one process uses the store. A process without IDs beside others with IDs stands for one of 3e9d6c8.
+/// How one process uses the store.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StoreKind {
     pub(super) has_ids: bool,

@@ -2,7 +2,7 @@
 
 use super::client::Store;
 use super::directed::{SMALL, world};
-use super::world::{Setup, World};
+use super::world::{Setup, World, start};
 use ratelimit_core::driver::{Executor, OnFailure, Operation, Supervisor};
 use ratelimit_core::{AsKey, DecidedBy, KeyRef, Policy};
 use std::sync::Arc;
@@ -38,9 +38,9 @@ fn uses(setup: Setup, read: Operation<KeyRef<'static>>, pairs: &[(usize, usize)]
         let (runtime, passed) = (world.runtime.clone(), Arc::clone(&passed));
         world.runtime.start(async move {
             while runtime.now_ms() < ends_ms {
-                if runtime.finish(reader.start_valid(read, None)).await.permits() > 0 {
+                if runtime.finish(start(&reader, read)).await.permits() > 0 {
                     passed.fetch_add(1, Relaxed);
-                    runtime.finish(charger.start_valid(charge(1), None)).await;
+                    runtime.finish(start(&charger, charge(1))).await;
                 }
                 runtime.sleep(100).await;
             }
@@ -77,7 +77,7 @@ fn a_denied_peek_stays_denied_if_another_process_charges() {
 fn a_healthy_store_leaves_nothing_for_the_fallback() {
     let world = world(LOCAL);
     let quota = quota(&world, 0);
-    let run = |operation| world.runtime.block_on(quota.start_valid(operation, None)).decision();
+    let run = |operation| world.runtime.block_on(start(&quota, operation)).decision();
     assert_eq!(run(charge(QUOTA)).remaining, 0);
     assert!(!run(peek()).is_allowed());
     world.server().stall_until(world.runtime.now_ms() + 5_000);
@@ -89,11 +89,11 @@ fn a_healthy_store_leaves_nothing_for_the_fallback() {
 fn a_peek_that_was_denied_in_an_overload_denies_no_check_afterwards() {
     let world = shedding_world();
     let (own, other) = (quota(&world, 0), quota(&world, 1));
-    world.runtime.block_on(other.start_valid(charge(QUOTA), None));
-    assert_eq!(world.runtime.block_on(own.start_valid(peek(), None)).decision().decided_by, DecidedBy::Store);
-    world.runtime.block_on(other.start_valid(Operation::Reset("ada".as_key()), None));
+    world.runtime.block_on(start(&other, charge(QUOTA)));
+    assert_eq!(world.runtime.block_on(start(&own, peek())).decision().decided_by, DecidedBy::Store);
+    world.runtime.block_on(start(&other, Operation::Reset("ada".as_key())));
     let check = Operation::Decide { key: "ada".as_key(), cost: 1, take: true };
-    let decision = world.runtime.block_on(own.start_valid(check, None)).decision();
+    let decision = world.runtime.block_on(start(&own, check)).decision();
     assert!(decision.is_allowed() && !decision.degraded, "{decision:?}");
 }
 
@@ -108,7 +108,7 @@ fn shedding_world() -> World {
 /// Returns whether a peek is allowed while the store replies to nothing.
 fn is_allowed_without_store(world: &World, quota: &Arc<Supervisor>) -> bool {
     world.server().stall_until(world.runtime.now_ms() + 5_000);
-    let decision = world.runtime.block_on(quota.start_valid(peek(), None)).decision();
+    let decision = world.runtime.block_on(start(quota, peek())).decision();
     assert!(decision.degraded);
     decision.is_allowed()
 }
@@ -118,9 +118,9 @@ fn the_fallback_denies_a_key_that_is_used_up_until_its_charge_is_refunded() {
     for is_refunded in [false, true] {
         let world = shedding_world();
         let quota = quota(&world, 0);
-        let decision = world.runtime.block_on(quota.start_valid(charge(QUOTA), None)).decision();
+        let decision = world.runtime.block_on(start(&quota, charge(QUOTA))).decision();
         if is_refunded {
-            world.runtime.block_on(quota.start_valid(Operation::Refund { key: "ada".as_key(), decision }, None));
+            world.runtime.block_on(start(&quota, Operation::Refund { key: "ada".as_key(), decision }));
         }
         assert_eq!(is_allowed_without_store(&world, &quota), is_refunded);
     }
@@ -131,10 +131,10 @@ fn a_denied_peek_replaces_the_denial_of_a_larger_cost() {
     for take in [false, true] {
         let world = shedding_world();
         let (own, other) = (quota(&world, 0), quota(&world, 1));
-        world.runtime.block_on(other.start_valid(charge(10), None));
-        world.runtime.block_on(own.start_valid(Operation::Decide { key: "ada".as_key(), cost: 15, take }, None));
-        world.runtime.block_on(other.start_valid(charge(10), None));
-        world.runtime.block_on(own.start_valid(peek(), None));
+        world.runtime.block_on(start(&other, charge(10)));
+        world.runtime.block_on(start(&own, Operation::Decide { key: "ada".as_key(), cost: 15, take }));
+        world.runtime.block_on(start(&other, charge(10)));
+        world.runtime.block_on(start(&own, peek()));
         assert!(!is_allowed_without_store(&world, &own));
     }
 }

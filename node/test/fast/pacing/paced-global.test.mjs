@@ -1,4 +1,4 @@
-// A global `fetch` that calls the paced client from a callback, where the client cannot tell it from a mock.
+// A global `fetch` that calls the paced client, which cannot tell it from a mock.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";

@@ -117,8 +117,8 @@ for (const [name, wrap] of [
   });
 }
 
-test("a global wrapper that awaits the paced client runs once for each call", async (context) => {
-  const [api, paced, wrapped] = [await startApi(context), pace({}), []];
+test("a global wrapper that awaits the paced client runs once for each call, with the option fetch", async (context) => {
+  const [api, paced, wrapped] = [await startApi(context), pace({ fetch }), []];
   const original = globalThis.fetch;
   context.after(() => (globalThis.fetch = original));
   globalThis.fetch = async (url, { body }) => {

@@ -6,7 +6,7 @@ import { builds } from "../../support/concurrency-builds.mjs";
 import { keyOf } from "../../support/replay.mjs";
 import { table } from "../../support/swap-table.mjs";
 
-const fixture = JSON.parse(readFileSync(new URL("../../../../tests/data/swap-format-1.json", import.meta.url), "utf8"));
+const fixture = JSON.parse(readFileSync(new URL("../../../../tests/data/swap-format.json", import.meta.url), "utf8"));
 
 for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
   // These tests create many stores from the same source text, as a request handler would.
@@ -35,7 +35,7 @@ for (const [build, { concurrency, onWarning, shared, swapStore }] of builds) {
       const [{ id, stored_id: storedId }] = steps;
       await concurrency(limit, { name, store: swapStore(functions), leaseMs }).reserve(keyOf(key), { id });
       assert.deepEqual([...rows.keys()], [storageKey], why);
-      assert.match(rows.get(storageKey).value, new RegExp(`^01[0-9a-f]+:01${storedId}`), why);
+      assert.match(rows.get(storageKey).value, new RegExp(`^02[0-9a-f]+:01${storedId}`), why);
     }
   });
 }

@@ -7,7 +7,7 @@ import Fastify from "fastify";
 import Koa from "koa";
 import { Limiter } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
-import { byIp, rateLimit } from "ratelimit-rs/express";
+import { byIp } from "ratelimit-rs/express";
 import { frameworks, served, start, statuses } from "../../support/servers.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
 
@@ -67,11 +67,6 @@ test("a call without a request is an error, and so is a source in a string", () 
 
 test("a source has a toString, which Nest 10 calls to compare modules", () => {
   assert.equal(typeof byIp().toString(), "string");
-});
-
-test("in place of the limit, a source is not taken for a plan function", async (context) => {
-  const app = await served(context, createServer(express().use(rateLimit(byIp()), (_, response) => response.end())));
-  assert.deepEqual(await statuses(app, "/", 1), [200]);
 });
 
 test("the warning about an untrusted proxy names its limit, and no number of proxies", async (context) => {

@@ -7,6 +7,7 @@ import { HttpException } from "@nestjs/common";
 import Fastify from "fastify";
 import { Hono } from "hono";
 import Koa from "koa";
+import { Limiter } from "ratelimit-rs";
 import { rateLimit as onFastify } from "ratelimit-rs/fastify";
 import { rateLimit as onFetch } from "ratelimit-rs/fetch";
 import { rateLimit as onHono } from "ratelimit-rs/hono";
@@ -124,3 +125,13 @@ for (const [name, create] of Object.entries(HANDLERS)) {
     await assertOwnCookies(app, /^later$/);
   });
 }
+
+test("a blocked client and one that has used up its limit get their own texts, although their waits are equal", async () => {
+  const limiter = new Limiter("1/minute", { clock: () => 0 });
+  limiter.check("ada");
+  limiter.block("bob", { ms: 60_000 });
+  const handler = onFetch(limiter, { key: ({ url }) => url.slice(-3) })(() => new Response());
+  const detailFor = async (user) => (await (await handler(new Request(`http://site/${user}`))).json()).detail;
+  assert.match(await detailFor("ada"), /is used up/);
+  assert.match(await detailFor("bob"), /is blocked/);
+});

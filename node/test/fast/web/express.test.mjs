@@ -54,7 +54,8 @@ for (const [title, configuration] of Object.entries(CONFIGURATIONS)) {
         const app = await serve(context, limit);
         const answers = [];
         for (let call = 0; call < 6; call++) answers.push(await app.ask(`/?call=${call}`));
-        return answers.map(({ status, body, headers: { date, ...headers } }) => ({ status, body, headers }));
+        // Only our denials have no-store.
+        return answers.map(({ status, body, headers: { date, "cache-control": _, ...headers } }) => ({ status, body, headers }));
       }),
     );
     assert.deepEqual(found, expected);

@@ -44,6 +44,7 @@ for (const [title, configuration] of Object.entries(CONFIGURATIONS)) {
       const responses = [];
       for (let call = 0; call < 6; call++) {
         const response = await app.request(`/?call=${call}`);
+        response.headers.delete("cache-control"); // Only our denials have no-store.
         responses.push([response.status, Object.fromEntries(response.headers), await response.text()]);
       }
       return responses;

@@ -155,12 +155,55 @@ for (const [advice, mistakes] of Object.entries(ERRORS)) {
   }
 }
 
-test("a key source or a list of proxies in place of the options causes a warning", () => {
-  rateLimit(ONE, byIp({ trustedProxies: 1 }));
-  expectWarnings(/^ignored_option: .*\{ key: byIp\(…\) \}/);
-  byIp(["10.0.0.0/8"]);
-  expectWarnings(/^ignored_option: .*byIp\(\{ trustedProxies: \[/);
-});
+async function withFastifyRoute(plugin, own) {
+  const app = Fastify();
+  await app.register(forFastify, plugin);
+  await app.get("/", { config: { rateLimit: own } }, key).ready();
+}
+
+const proxied = byIp({ trustedProxies: 1 });
+const withArguments = (...given) =>
+  [rateLimit, forKoa, forHono, forFetch, forNext, forNest, RateLimit, RateLimitModule.forRoot].map(
+    (create) => () => create(...given),
+  );
+
+// If any of these started, it would ignore the proxies, and all clients behind them would share one limit.
+for (const [place, field, message, mistakes] of [
+  [
+    "byIp(…) in place of the options",
+    "options",
+    "options is byIp(…), must be an object. Write { key: byIp(…) }",
+    [...withArguments(ONE, proxied), ...withArguments({ limit: ONE }, proxied), ...withArguments(ONE, { ...proxied })],
+  ],
+  [
+    "byIp(…) in place of the limit",
+    "limit",
+    /^limit is byIp\(…\), must be .*"100\/minute".*\. Write key: byIp\(…\) in the options$/,
+    [
+      ...withArguments(proxied),
+      ...withArguments({ limit: proxied }),
+      async () => await Fastify().register(forFastify, { limit: proxied }),
+      () => withFastifyRoute({ limit: ONE }, proxied),
+      () => withFastifyRoute({ max: 5 }, proxied),
+    ],
+  ],
+  [
+    "a list in byIp(…)",
+    "options",
+    'options is ["10.0.0.0/8", "::1"], must be an object. Write byIp({ trustedProxies: ["10.0.0.0/8", "::1"] })',
+    [() => byIp(["10.0.0.0/8", "::1"]), () => byIp(new Set(["10.0.0.0/8", "::1"]))],
+  ],
+]) {
+  test(`${place} is an error at startup`, async () => {
+    for (const mistake of mistakes) {
+      await assert.rejects(
+        async () => mistake(),
+        { name: "TypeError", code: "wrong_type", field, message },
+        String(mistake),
+      );
+    }
+  });
+}
 
 test("Fastify: the plugin warns at startup if neither it nor a route has a limit", async () => {
   async function boot(options, config) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { Controller, Get, HttpException, Module, UseGuards } from "@nestjs/common";
+import { All, Controller, Get, HttpException, Module, UseGuards } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import { Limiter, ManualClock, shared } from "ratelimit-rs";
@@ -12,9 +12,14 @@ import { deadlineMs } from "../../support/time.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
 
 const table = JSON.parse(readFileSync(new URL("../../../../tests/web/early_ends.json", import.meta.url), "utf8"));
+const PREFLIGHT = { origin: "http://shop.test", "access-control-request-method": "GET" };
 
 /** Starts an application with this default limit, and returns a function that runs steps of the table. */
-async function start(context, limiter, { clock, adapter = [], decorators = [], guards = [], options } = {}) {
+async function start(
+  context,
+  limiter,
+  { clock, adapter = [], route = Get, decorators = [], guards = [], options } = {},
+) {
   let authentications = 0;
   function canActivate(execution) {
     authentications += 1;
@@ -27,7 +32,7 @@ async function start(context, limiter, { clock, adapter = [], decorators = [], g
     orders() {}
   }
   const own = RateLimit("sliding 99/hour", { afterGuards: true });
-  const all = [Get("orders"), ...decorators, UseGuards(...guards, { canActivate }), own];
+  const all = [route("orders"), ...decorators, UseGuards(...guards, { canActivate }), own];
   Reflect.decorate(all, Routes.prototype, "orders", { value: Routes.prototype.orders });
   Controller()(Routes);
   const metadata = { imports: [RateLimitModule.forRoot(limiter, options)], controllers: [Routes] };
@@ -44,6 +49,14 @@ async function start(context, limiter, { clock, adapter = [], decorators = [], g
       return Promise.all(Array.from({ length: Number(number) }, () => app.ask("/orders?step=end&status=401")));
     }
     const before = authentications;
+    if (step === "preflight") {
+      const answer = await app.ask("/orders?step=end&status=401", {
+        method: "OPTIONS",
+        headers: Object.entries(PREFLIGHT),
+      });
+      assert.deepEqual([answer.status, authentications - before], [Number(number), number === "200" ? 0 : 1]);
+      return;
+    }
     const { status } = await app.ask(`/orders?step=${step}&status=${number}`);
     assert.equal(status, { end: Number(number), throw: 500, served: 200, denied: 429, limited: 429 }[step], step);
     assert.equal(authentications - before, step === "denied" ? 0 : 1, step);
@@ -77,6 +90,17 @@ for (const [title, adapterOf, limiterOf] of [
     });
   }
 }
+
+test("preflights count apart, and start no lockout", async (context) => {
+  const clock = new ManualClock(0);
+  const limiter = new Limiter("sliding 2/hour", { clock, lockoutMs: 86_400_000 });
+  const run = await start(context, limiter, { clock, route: All });
+  // As another process would, so that this one counts a rejection against a key that is used up.
+  limiter.check(["unreached", "GET /orders", "preflight", "127.0.0.1"], 2);
+  await run("preflight 401", "preflight 200", "served", "wait 7200000");
+  await run("preflight 401", "preflight 401", "preflight 200");
+  expectWarnings();
+});
 
 test("only a key that is used up costs a valid request a call to the limiter", async (context) => {
   const limiter = custom();

@@ -13,12 +13,13 @@ import { deadlineMs } from "../../support/time.mjs";
 
 const [ONE, TWO] = ["sliding 1/day", "sliding 2/day"];
 const key = ({ user }) => user;
-const LoggedIn = () => UseGuards({
+const logIn = {
   canActivate(context) {
     const request = context.switchToHttp().getRequest();
     return (request.user = request.query.user) !== undefined;
   },
-});
+};
+const LoggedIn = () => UseGuards(logIn);
 
 /** Makes a controller from the decorators of each path, and its own. */
 function controller(routes, ...own) {
@@ -54,11 +55,12 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
     }, Object.fromEntries(paths.map((path) => [path, [200]])));
   }
 
-  each("controllers with one class name in a store are asked for a name", {
+  each("controllers with one class name in a store have separate counters", {
+    // The store outlives the test, so each adapter has another policy.
     imports: [RateLimitModule.forRoot(TWO, { name: "site", store: "memory://" })],
     controllers: [["a"], ["b"], ["c", "own"], ["d", "own"]].map(([path, own]) =>
-      controller({ [path]: [] }, RateLimit("sliding 9/day", own && { name: own }))),
-  }, { a: [200, 200], b: [200, 200], c: [200], d: [200] }, /^shared_counters: .*"Routes".*Give each @RateLimit a name/);
+      controller({ [path]: [] }, RateLimit(name === "Express" ? "sliding 1/2d" : "sliding 1/3d", own && { name: own }))),
+  }, { b: [200, 429], a: [200, 429], c: [200], d: [429] });
 
   each("a decorator cannot inherit the store of the module's limiter, and warns", {
     imports: [RateLimitModule.forRoot(shared("9/day", { name: "site", store: () => 1 }))],
@@ -174,10 +176,35 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
   for (const isFirst of [true, false]) {
     const rejecting = Module({ providers: [{ provide: APP_GUARD, useValue: { canActivate: () => false } }] });
     const imports = [RateLimitModule.forRoot(ONE), Reflect.decorate([rejecting], class {})];
-    each(`the module ${isFirst ? "counts what a later" : "misses what an earlier"} import's guard rejects`, {
+    each(`the module counts what ${isFirst ? "a later" : "an earlier"} import's guard rejects`, {
       imports: isFirst ? imports : imports.reverse(), controllers: [controller({ a: [] })],
-    }, { a: [403, isFirst ? 429 : 403] });
+    }, { a: [403, 429] });
   }
+
+  const inRoot = (...guards) => guards.map((useValue) => ({ provide: APP_GUARD, useValue }));
+  each("the module counts what the root's guard rejects, once, and a route's limit by user still gets its user", {
+    imports: [RateLimitModule.forRoot(TWO)], providers: inRoot(logIn),
+    controllers: [controller({ a: [], b: [RateLimit(ONE)], c: [RateLimit(ONE, { key })], d: [SkipRateLimit()] })],
+  }, { "a?user=ada": [200], a: [403, 429], b: [403, 429], "c?user=ada": [200, 429], "c?user=bob": [200], c: [403, 403, 429], d: [403] });
+
+  each("a second module's limit by address also counts what the root's guard rejects, once", {
+    imports: [RateLimitModule.forRoot("9/day", { name: "first" }), RateLimitModule.forRoot(TWO)], providers: inRoot(logIn),
+    controllers: [controller({ a: [], b: [RateLimit(ONE)] })],
+  }, { "a?user=ada": [200], a: [403, 429], "b?user=ada": [200, 429] });
+
+  each("a second module's limit by user stays after the root's guard", {
+    imports: [RateLimitModule.forRoot("9/day", { name: "first" }), RateLimitModule.forRoot(ONE, { key })], providers: inRoot(logIn),
+    controllers: [controller({ a: [] })],
+  }, { "a?user=ada": [200, 429], "a?user=bob": [200] });
+
+  each("a module's limit by user stays after the root's guard", {
+    imports: [RateLimitModule.forRoot(ONE, { key })], providers: inRoot(logIn), controllers: [controller({ a: [] })],
+  }, { "a?user=ada": [200, 429], "a?user=bob": [200] });
+
+  each("the root's own limit stays ahead of the module's, and counts once", {
+    imports: [RateLimitModule.forRoot(ONE)], providers: inRoot(rateLimit(TWO, { name: "first", rollBack: false, onDenied: () => new HttpException("", 418) }), logIn),
+    controllers: [controller({ a: [] })],
+  }, { "a?user=ada": [200, 429, 418] });
 
   each("without the module, only decorated routes are limited, and the lower decorator runs first", {
     controllers: [controller({ free: [], below: [LoggedIn(), RateLimit(ONE)], above: [RateLimit(ONE), LoggedIn()] })],

@@ -1,4 +1,4 @@
-// The recipes for plans, pacing and parallel tests do what their guides say. The code is read from the pages.
+// The recipes for plans, pacing and parallel tests do what their guides say. The code is read from the pages and examples.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { pathToFileURL } from "node:url";
 import { transformSync } from "esbuild";
 import { Limiter, ManualClock, pacedFetch, RateLimited } from "ratelimit-rs";
 import { setClock } from "ratelimit-rs/testing";
-import { readManual } from "../../support/manual.mjs";
+import { readExample, readManual } from "../../support/manual.mjs";
 import { startApi } from "../../support/paced-api.mjs";
 import { startRedis } from "../../support/redis.mjs";
 import { addLongDeadlines } from "../../support/time.mjs";
@@ -23,13 +23,17 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 
 const codeOf = (page, heading) => readManual(`docs/guides/${page}`, heading).blocks().join("");
 
-/** Runs a section on `memory://`, where a test can set the clock, and returns the value of an expression. */
-async function loadRecipe(page, heading, expression, edit = ["", ""]) {
-  const file = join(folder, `${heading}${edit[1]}.mjs`);
-  const source = codeOf(page, heading).replace(REDIS, "memory://");
-  const { code } = transformSync(source.replace(...edit), { loader: "ts" });
+/** Runs TypeScript as a module, and returns the value of an expression. Each name is run only once. */
+async function load(name, source, expression) {
+  const file = join(folder, `${name}.mjs`);
+  const { code } = transformSync(source, { loader: "ts" });
   writeFileSync(file, `const app = { use() {} };\n${code}export default ${expression};`);
   return (await import(pathToFileURL(file))).default;
+}
+
+/** Runs a section on `memory://`, where a test can set the clock, and returns the value of an expression. */
+function loadRecipe(page, heading, expression) {
+  return load(heading, codeOf(page, heading).replace(REDIS, "memory://"), expression);
 }
 
 function freezeTime(context, time) {
@@ -94,8 +98,8 @@ async function findsTheRate(context, { rate, maxRate, jobs, tickMs, burst = 5, m
     const response = new Response(null, { status: api.allow("client") ? 200 : 429 });
     return new Promise((resolve) => replies.push({ atMs: clock.nowMs + latencyMs, deliver: () => resolve(response) }));
   };
-  const edit = [", 100", `, ${maxRate}`];
-  const client = new (await loadRecipe("pacing.md", "Adapt the rate to 429s", "AdaptiveClient", edit))();
+  const source = readExample("pacing/adaptive.ts").replace(", 100", `, ${maxRate}`);
+  const client = new (await load(`adaptive-${maxRate}`, source, "AdaptiveClient"))();
   let done = 0;
   for (let job = 0; job < jobs; job++) client.call(send).then(() => (done += 1));
   while (done < jobs) {
@@ -127,7 +131,7 @@ test("a redirect takes a permit for its target only if the crawler follows it it
   await paced(origin.url);
   assert.deepEqual([target.heads.length, limiter.remaining(target.key)], [1, 5]);
 
-  const option = readManual("docs/guides/pacing.md", "Pace an HTTP client").inline("redirect:");
+  const option = readManual("docs/guides/pacing.md", "Requests that are not paced").inline("redirect:");
   const response = await paced(origin.url, new Function(`return { ${option} }`)());
   await paced(response.headers.get("location"));
   assert.deepEqual([target.heads.length, limiter.remaining(target.key)], [2, 4]);

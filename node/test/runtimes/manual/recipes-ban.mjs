@@ -121,7 +121,11 @@ for (const [name, [start, escaping]] of Object.entries(APPLICATIONS)) {
     }
     assert.deepEqual(escaped, escaping);
     assert.equal((await app.ask("/", header("x-token", "wrong"))).status, 429);
-    assert.notEqual((await app.ask("/", PREFLIGHT)).status, 429);
+    // In Nest, a preflight without an OPTIONS route is a request for an unknown path.
+    if (!name.startsWith("Nest")) {
+      const stopped = await app.ask("/", PREFLIGHT);
+      assert.deepEqual([stopped.status, stopped.headers["retry-after"], stopped.body], [200, "3600", ""]);
+    }
 
     seen.peer = "192.0.2.1";
     await limits(app, "/", 5);
@@ -130,14 +134,6 @@ for (const [name, [start, escaping]] of Object.entries(APPLICATIONS)) {
     await new Function("banned", `return ${inline(TITLE, "banned.reset")}`)(app.banned);
     await limits(app, "/own", 3);
     expectWarnings();
-  });
-
-  // In Nest, a preflight without an OPTIONS route is a request for an unknown path.
-  if (name.startsWith("Nest")) continue;
-  test(`a ban with countPreflight covers preflights in ${name}`, async (context) => {
-    const app = await start(context, changed(recipeOf(TITLE), '"off"', '"off", countPreflight: true'));
-    seen.peer = "203.0.113.9";
-    assert.equal((await app.ask("/", PREFLIGHT)).status, 429);
   });
 }
 

@@ -2,12 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { All, Controller, Module } from "@nestjs/common";
-import { APP_GUARD, NestFactory } from "@nestjs/core";
+import { NestFactory } from "@nestjs/core";
 import { rateLimit } from "ratelimit-rs/express";
 import { RateLimitModule } from "ratelimit-rs/nest";
 import { served, statuses } from "../../support/servers.mjs";
 
-const REJECTING_GUARD = { provide: APP_GUARD, useValue: { canActivate: () => false } };
 const limitModule = () => RateLimitModule.forRoot("sliding 2/day");
 
 /** Serves `/orders` in a root module with this metadata. `prepare` runs before the application starts. */
@@ -24,16 +23,6 @@ async function start(context, metadata, prepare = () => {}) {
   await app.init();
   return served(context, app.getHttpServer());
 }
-
-test("requests that a guard rejects count only if its module comes after RateLimitModule", async (context) => {
-  const inRoot = await start(context, { imports: [limitModule()], providers: [REJECTING_GUARD] });
-  assert.deepEqual(await statuses(inRoot, "/orders", 3), [403, 403, 403]);
-
-  class Guards {}
-  Module({ providers: [REJECTING_GUARD] })(Guards);
-  const moved = await start(context, { imports: [limitModule(), Guards] });
-  assert.deepEqual(await statuses(moved, "/orders", 3), [403, 403, 429]);
-});
 
 test("unknown paths and invalid JSON count only in the Express middleware", async (context) => {
   // The body parser accepts only objects and arrays.

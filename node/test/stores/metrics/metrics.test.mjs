@@ -235,7 +235,7 @@ test("a Nest module reports its limit, also one that is configured later", async
 
 test("names, descriptions, types, units and labels are Python's", async () => {
   const python = (file) => readFileSync(new URL(`../../../../python/ratelimit/metrics/${file}.py`, import.meta.url), "utf8");
-  const constants = Object.fromEntries([...python("__init__").matchAll(/^(\w+) = "(.*)"$/gm)].map(([, name, text]) => [name, text]));
+  const constants = Object.fromEntries([...python("_names").matchAll(/^(\w+) = "(.*)"$/gm)].map(([, name, text]) => [name, text]));
   const wanted = [...python("opentelemetry").matchAll(/create_observable_(\w+)\((\w+), .*, "(.*)", (\w+)\)/g)]
     .map(([, type, name, unit, help]) => ({ name: constants[name], help: constants[help], type, unit }));
   const limiters = { memory: new Limiter("1/s"), cluster: shared("1/s", { name: "a", store: await clusterUrl() }) };

@@ -49,13 +49,13 @@ async def defer_default(default: "RateLimit", request: Request, exchange: Exchan
     if not (exchange.is_preview or (exchange.reached and is_any_reached(request, exchange))):
         previewed = None
         if default._early_ends.is_watched(route.name):
-            previewed = await preview(rule, request, is_ahead=True)
+            previewed = await preview(rule, request, exchange.proxies, is_ahead=True)
             if denial := await default._early_ends.deny(previewed.check, request, exchange):
                 return denial
         # A blueprint's limit replaces the application's for early ends too.
         if default._override_defaults and isinstance(rule.limit, Handle):
             drop_deferred(default, exchange)
-        exchange.replaced += (ReplacedDefault(default, request, previewed),)
+        exchange.replaced += (ReplacedDefault(default, request, previewed, exchange.proxies),)
     rule.reserve_names(exchange)
     return None
 

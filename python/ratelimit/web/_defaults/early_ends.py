@@ -7,17 +7,15 @@ keys are used up, so that all other requests need no further call to the store.
 import math
 from collections import OrderedDict
 from time import monotonic
-from typing import Any
 
 from ..._all import snapshot
 from ..._ratelimit import DEFAULT_MAX_IDENTITIES, Decision
-from ..._shared import SharedLimiter
 from .._charges import should_refund
-from .._limiters import only_counts
+from .._limiters import only_counts, query
 from .._report import report_once
 from .._request import Request
-from .._rule import Rule
-from ..exchange import Check, Denial, Exchange, Preview, PreviewExchange
+from .._rule import Rule, preflights
+from ..exchange import Check, Denial, Exchange, Preview, PreviewExchange, Proxies, ReplacedDefault
 
 KEY_PREFIX = "unreached"
 WATCH_S = 3600
@@ -50,16 +48,19 @@ class EarlyEnds:
         decision = await self._look_up(check, request)
         if decision:
             return None
+        if check.rule.counts_apart(request):
+            return await preflights.deny(check.rule, request, exchange, (check.terms, decision), check.key)
         return await check.rule.deny(request, exchange, (check.terms, decision), check.key)
 
-    async def count(self, default: Rule, request: Request, previewed: Preview | None, status: int) -> None:
+    async def count(self, replaced: ReplacedDefault, status: int) -> None:
         """Counts a request that has ended early. An error must not discard its response."""
+        default, request, previewed = replaced.limit._rule, replaced.request, replaced.preview
         if default.has_functions():
             # After authentication, a key function may return another key or find the body consumed. So later requests
             # on this route call it beforehand.
             self._watch(request, monotonic() + WATCH_S)
         if previewed is None:
-            previewed = await preview(default, request, is_ahead=False)
+            previewed = await preview(default, request, replaced.proxies, is_ahead=False)
         if await is_skipped(request):
             return
         if previewed.lacks_key:
@@ -97,16 +98,18 @@ class EarlyEnds:
         self._routes[route] = max(until, self._routes.get(route, 0))
 
 
-async def preview(default: Rule, request: Request, is_ahead: bool) -> Preview:
+async def preview(default: Rule, request: Request, proxies: Proxies, is_ahead: bool) -> Preview:
     """Returns how a default would check a request, with the key for early ends."""
-    exchange = PreviewExchange()
+    exchange = PreviewExchange(proxies)
     try:
         await default.decide(request, exchange, ())
         if (check := exchange.previewed) is not None:
-            parts: tuple[Any, ...] = check.key if isinstance(check.key, tuple) else (check.key,)
-            if not check.rule.per_route:
-                parts = (request.route().name, *parts)
-            key = snapshot((KEY_PREFIX, *parts))
+            route = request.route().name
+            parts = list(preflights.parts_of(check.key))
+            if check.rule.per_route:
+                # Avoid repeating the route. It is the first part, or the second in a preflight's key.
+                parts.remove(route)
+            key = snapshot((KEY_PREFIX, route, *parts))
             # Raises here for a key such as a list.
             hash(key)
             check = Check(check.rule, check.limiter, check.terms, key, check.cost)
@@ -134,9 +137,5 @@ async def call(check: Check, method: str, can_wait: bool) -> Decision:
     """Calls `charge` or `peek`. A function store has only `check`, which does no harm once the key is used up."""
     if only_counts(check.limiter):
         method = "check"
-    decision: Decision
-    if can_wait and isinstance(check.limiter, SharedLimiter):
-        decision = await getattr(check.limiter, f"a{method}")(check.key, check.cost)
-    else:
-        decision = getattr(check.limiter, method)(check.key, check.cost)
+    decision: Decision = await query(check.limiter, method, can_wait, check.key, check.cost)
     return decision

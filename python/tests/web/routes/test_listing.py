@@ -66,12 +66,12 @@ def test_flask():
         assert (names(app)["GET /free"], names(app)["GET /items"]) == ("all", "all items")
 
 
-def test_flask_keeps_a_command_of_the_application_and_shows_a_misplaced_decorator():
+def test_flask_keeps_a_command_of_the_application_and_shows_a_decorator_above_the_route():
     app = flask.Flask("app", static_folder=None)
     app.cli.command("limits")(lambda: print("mine"))
     Limits(store="memory://").init_app(app)
     named("above").flask(app.route("/")(lambda: ""))
-    assert (app.test_cli_runner().invoke(args="limits").output, names(app)) == ("mine\n", {"GET /": ""})
+    assert (app.test_cli_runner().invoke(args="limits").output, names(app)) == ("mine\n", {"GET /": "above"})
 
 
 def test_fastapi():

@@ -4,13 +4,14 @@ from typing import Any
 
 import pytest
 from interfaces import passed, warns
-from litestar import Litestar, get
+from litestar import Litestar, Router, get
 from litestar.middleware import DefineMiddleware
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.responses import Response
 from starlette.routing import Route
 
+from ratelimit import Policy
 from ratelimit.web import RateLimitMiddleware
 
 THREE = "sliding 3/day"
@@ -47,6 +48,18 @@ def test_routes_share_a_name_and_applications_do_not(limit: Any, caplog: Any) ->
         assert [counts(app) for app in apps] == [[3, 0]] * 4
 
 
+@pytest.mark.parametrize("limit", [THREE, [Policy(THREE)], lambda _: THREE])
+def test_an_unnamed_limit_in_litestar_has_one_counter_where_it_is_declared(limit: Any, caplog: Any) -> None:
+    async def page() -> None: ...
+
+    middleware = [DefineMiddleware(RateLimitMiddleware, limit=limit)]
+    routers = [Router(path, route_handlers=[get()(page), get("/2")(page)], middleware=middleware) for path in "ab"]
+    with warns(caplog):
+        assert counts(litestar({"limit": limit})) == [3, 0]
+        app = Litestar(routers, logging_config=None)
+        assert [*counts(app), passed(app, "/a/2")] == [3, 3, 0]
+
+
 def test_other_limits_of_routes_are_separate(caplog: Any) -> None:
     named = {"limit": THREE, "name": "codes"}
     with warns(caplog):
@@ -57,8 +70,7 @@ def test_other_limits_of_routes_are_separate(caplog: Any) -> None:
 
 def test_a_limit_that_is_split_against_its_intent_warns(caplog: Any) -> None:
     named = {"limit": THREE, "name": "codes"}
-    for app in (litestar({"limit": THREE}), starlette(named, named | {"lockout_ms": 1000})):
-        with warns(caplog, "split_over_routes"):
-            assert counts(app) == [3, 3]
+    with warns(caplog, "split_over_routes"):
+        assert counts(starlette(named, named | {"lockout_ms": 1000})) == [3, 3]
     with warns(caplog, "split_over_routes"):
         assert counts(starlette(named | {"dry_run": True}, named)) == [8, 3]

@@ -6,7 +6,7 @@
 use super::rule::Rule;
 use super::share::Share;
 
-/// The version of a record that holds every state. Core writes version 1 where that is enough.
+/// The record version that core writes.
 const VERSION: u8 = 2;
 /// The caps on a window's permits and on a bucket's deficit in units.
 const MAX_PERMITS: u64 = u32::MAX as u64;
@@ -136,7 +136,6 @@ fn write(sum: &Sum) -> Vec<u8> {
 
 /// Reads a record that core or `sum` wrote. An empty one is a new key.
 pub(crate) fn read(rules: &[Rule], record: &[u8]) -> Sum {
-    let is_version_1 = record.first() == Some(&1);
     let mut rest = record.get(1..).unwrap_or_default();
     let mut number = || match postcard::take_from_bytes::<u64>(rest) {
         Ok((number, after)) => {
@@ -146,7 +145,7 @@ pub(crate) fn read(rules: &[Rule], record: &[u8]) -> Sum {
         Err(_) => 0,
     };
     let clock_ms = number();
-    let is_blocked = !is_version_1 && number() == 1;
+    let is_blocked = number() == 1;
     let mut state = |rule: &Rule| {
         let first = number();
         let mut time = 0;
@@ -156,7 +155,6 @@ pub(crate) fn read(rules: &[Rule], record: &[u8]) -> Sum {
         };
         match rule {
             Rule::Log { .. } => Summed::Log((0..first).map(&mut grant).collect()),
-            Rule::Bucket { full, .. } if is_version_1 => Summed::Number(full - first),
             Rule::Bucket { .. } | Rule::Window { .. } => Summed::Number(first),
         }
     };

@@ -1,7 +1,7 @@
 //! The sum of the shares decides as one limiter does, also after the deciding process changes.
 
 use super::spent::SweepTimes;
-use super::{Books, Done, Membership, SizeBudget, State};
+use super::{Books, Done, Membership, State};
 use crate::call::{Action, ClusterCall, Limit, Operation, StoredKey};
 use crate::node::{NodeId, Outcome, WireDecision};
 use crate::random::Random;
@@ -64,7 +64,7 @@ impl Processes {
     fn change_leader(&mut self) {
         self.counted = Books::new(10);
         for (number, own) in self.own.iter().enumerate() {
-            self.counted.replace(id(number), &own.of(id(number), &mut SizeBudget { bytes: 1 << 20, left_out: 0 }));
+            self.counted.replace(id(number), &own.of(id(number)));
         }
     }
 }
@@ -128,18 +128,6 @@ fn shares_add_up_to_one_exact_limiter() {
 }
 
 #[test]
-fn keys_that_have_no_room_in_a_message_are_counted() {
-    let mut processes = Processes::new(&[Policy::sliding_window(9, std::time::Duration::from_secs(60))]);
-    for name in ["ada", "bob", "eve"] {
-        processes.key = StoredKey::new(name.as_key());
-        let _ = processes.decide(0, 5, 1);
-    }
-    let mut room = SizeBudget { bytes: 80, left_out: 0 };
-    let book = processes.own[0].of(id(0), &mut room);
-    assert_eq!((book[0].1.len(), room.left_out), (2, 1));
-}
-
-#[test]
 fn permits_of_both_sides_of_a_split_count_although_the_clocks_differ() {
     let mut processes = Processes::new(&Policy::parse_stack("bucket 9 + 1/day").unwrap());
     let day = 86_400_000;
@@ -160,7 +148,7 @@ fn charged_shares_stay_short_and_keep_every_permit_for_the_next_leader() {
         for now_ms in 1..2_000 {
             let caller = usize::try_from(random.below(callers)).unwrap();
             processes.call(caller, now_ms, Operation::new(key.clone(), &[2], Action::Charge { cost: 1 }));
-            let book = processes.own[caller].of(id(caller), &mut SizeBudget { bytes: 1 << 20, left_out: 0 });
+            let book = processes.own[caller].of(id(caller));
             assert!(book[0].1[0].1.grants(0).len() <= 2 + 65);
             if random.one_in(50) {
                 processes.change_leader();

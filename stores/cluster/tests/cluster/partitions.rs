@@ -109,7 +109,6 @@ fn a_merge_keeps_the_counters_of_a_member_that_left_the_younger_side() {
     processes[0].until("left 7/360d", 6..=6);
     cut(false);
     processes[0].until("left 7/360d", 5..=5);
-    assert_eq!(processes[1].ask("logged dropped the counters"), 0);
 }
 
 #[test]

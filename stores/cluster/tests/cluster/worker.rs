@@ -1,8 +1,8 @@
 //! What the tests run in processes of their own: this program again, with its configuration in the environment.
 
+use ratelimit_any::{Handle, OnStoreError, Options, Store};
 use ratelimit_cluster::{Cluster, ClusterConfig};
 use ratelimit_core::{AsKey, Policy};
-use ratelimit_shared::{OnStoreError, Shared, SharedOptions, Store};
 use std::env;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::ops::RangeBounds;
@@ -160,9 +160,8 @@ async fn run() {
                 timeout(DEADLINE, checks).await.expect("the cluster decides")
             }
             ["burst", limit, calls] => {
-                let policies = Policy::parse_stack(limit).unwrap();
-                let limiter = Arc::new(SharedOptions::new().open(&policies, "test", &cluster).unwrap());
-                let call = |limiter: Arc<Shared>| async move { u64::from(limiter.check("ada").await.is_allowed()) };
+                let limiter = options(&cluster).open_str(limit).unwrap();
+                let call = |limiter: Handle| async move { u64::from(limiter.check("ada").await.is_allowed()) };
                 let tasks: JoinSet<_> = (0..calls.parse().unwrap()).map(|_: u64| call(limiter.clone())).collect();
                 tasks.join_all().await.into_iter().sum()
             }
@@ -204,15 +203,18 @@ async fn run() {
     }
 }
 
-/// A limiter that allows only what the cluster has granted.
-fn open(cluster: &Cluster, limit: &str) -> Shared {
-    let policies = Policy::parse_stack(limit).unwrap();
-    let options = SharedOptions::new().deadline(DEADLINE).on_store_error(OnStoreError::Deny);
-    options.refusal_memory(Duration::ZERO).open(&policies, "test", cluster).unwrap()
+fn options(cluster: &Cluster) -> Options {
+    Options::new().name("test").store(Arc::new(cluster.clone()))
 }
 
-async fn check(limiter: Shared, calls: u64, pause: Duration, stopped: Arc<AtomicBool>) -> u64 {
-    let (limiter, mut tasks) = (Arc::new(limiter), JoinSet::new());
+/// A limiter that allows only what the cluster has granted.
+fn open(cluster: &Cluster, limit: &str) -> Handle {
+    let options = options(cluster).deadline(DEADLINE).on_store_error(OnStoreError::Deny);
+    options.refusal_memory(Duration::ZERO).open_str(limit).unwrap()
+}
+
+async fn check(limiter: Handle, calls: u64, pause: Duration, stopped: Arc<AtomicBool>) -> u64 {
+    let mut tasks = JoinSet::new();
     for number in 0..8 {
         let (limiter, stopped) = (limiter.clone(), stopped.clone());
         tasks.spawn(async move {

@@ -1,8 +1,10 @@
 //! The catalog of a name's policy strings. `stores/shared/tests/shared/catalog.rs` has the rules that all stores share.
 
-use crate::common::policies;
+use crate::common::Calls;
+use crate::policies;
+use ratelimit_any::{Handle, Options};
 use ratelimit_core::driver::stack_text;
-use ratelimit_host::{HostLimiter, OpenOptions, catalog};
+use ratelimit_host::catalog;
 use ratelimit_shared::catalog::{Catalog, updated};
 use ratelimit_shared::wall_clock_ms;
 use rustix::fs::{FlockOperation, flock};
@@ -18,15 +20,15 @@ const NEW: &str = "fixed 200/minute; fixed 10000/month";
 const FILE: &str = "login-42882135.catalog";
 const FIXTURE: &str = include_str!("../data/version-1.catalog");
 
-fn open(directory: &Path, limit: &str) -> (HostLimiter, Receiver<String>) {
+fn open(directory: &Path, limit: &str) -> (Handle, Receiver<String>) {
     let (sender, warnings) = channel();
-    let options = OpenOptions::new().on_warning(move |text| _ = sender.send(text.to_owned()));
-    (options.open(directory, "login", &policies(limit)).unwrap(), warnings)
+    let options = Options::new().on_warning(move |text| _ = sender.send(text.to_owned()));
+    (options.folder(directory).name("login").open_str(limit).unwrap(), warnings)
 }
 
 /// Makes two checks, and returns the catalog's warnings.
-fn warnings_of((limiter, warnings): (HostLimiter, Receiver<String>)) -> Vec<String> {
-    assert!(limiter.allow("ada") && !limiter.check("ada").degraded);
+fn warnings_of((limiter, warnings): (Handle, Receiver<String>)) -> Vec<String> {
+    assert!(limiter.allow("ada") && !limiter.check("ada").wait().degraded);
     warnings.try_iter().filter(|text| !text.ends_with("they have separate counters")).collect()
 }
 

@@ -1,8 +1,8 @@
 //! Folders and files that cannot be used, or were changed.
 
-use crate::common::{BUCKET, LOG, file, open, policies};
+use crate::common::{BUCKET, Calls, LOG, file, open, options};
+use ratelimit_any::{OpenError, Options};
 use ratelimit_core::Kind;
-use ratelimit_host::{HostLimiter, OpenError, OpenOptions};
 use std::fs::{self, File, Permissions};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
 fn error(folder: &Path) -> OpenError {
-    HostLimiter::open(folder, "test", &policies(BUCKET)).expect_err("the file can be used")
+    options(folder, "test").open_str(BUCKET).expect_err("the file can be used")
 }
 
 /// Returns the folder of a limiter from which "ada" took one permit.
@@ -31,10 +31,10 @@ fn a_folder_or_file_that_cannot_be_used_is_named() {
     drop(open(&created, BUCKET, 100));
     assert_eq!(fs::metadata(&created).unwrap().mode() & 0o777, 0o700);
     assert_eq!(fs::metadata(file(&created)).unwrap().mode() & 0o777, 0o600);
-    assert!(matches!(HostLimiter::open(&created, "", &policies(BUCKET)), Err(OpenError::EmptyName)));
-    assert!(matches!(HostLimiter::open(&created, "test", &[]), Err(OpenError::Config(_))));
+    assert!(matches!(options(&created, "").open_str(BUCKET), Err(OpenError::EmptyName)));
+    assert!(matches!(options(&created, "test").open(&[]), Err(OpenError::Config(_))));
     assert!(matches!(
-        OpenOptions::new().max_identities(0).open(&created, "test", &policies(BUCKET)),
+        Options::new().max_identities(0).folder(&created).name("test").open_str(BUCKET),
         Err(OpenError::Config(_))
     ));
 }
@@ -99,9 +99,13 @@ fn a_file_is_shared_only_by_processes_that_can_share_its_lock() {
     // As if a process of another container had it open.
     bytes.write_all_at(&[1, 2, 3, 4], 64).unwrap();
     let other = open(folder.path(), BUCKET, 100);
-    assert_eq!((limiter.remaining("ada"), other.remaining("ada")), (9_999, 10_000));
+    assert_eq!((limiter.remaining("ada").wait().unwrap(), other.remaining("ada").wait().unwrap()), (9_999, 10_000));
     drop((limiter, other));
-    assert_eq!(open(folder.path(), BUCKET, 100).remaining("ada"), 9_999, "the old file is not continued");
+    assert_eq!(
+        open(folder.path(), BUCKET, 100).remaining("ada").wait().unwrap(),
+        9_999,
+        "the old file is not continued"
+    );
 }
 
 #[test]
@@ -125,9 +129,10 @@ fn a_damaged_file_ends_no_process_and_keeps_whole_keys() {
             }
             fs::write(&path, bytes).unwrap();
             let limiter = open(folder.path(), limit, 200);
-            let whole = (0..150).filter(|key| limiter.peek(format!("key-{key}")).remaining < 9_990).count();
+            let whole =
+                (0..150).filter(|key| limiter.peek(format!("key-{key}")).wait().unwrap().remaining < 9_990).count();
             assert!(whole >= 100, "round {round}: {whole} keys are left");
-            assert!((0..300).all(|key| !limiter.check(format!("new-{key}")).degraded));
+            assert!((0..300).all(|key| !limiter.check(format!("new-{key}")).wait().degraded));
             assert!(limiter.len() <= 200);
         }
         fs::write(&path, &good[..good.len() / 2]).unwrap();
@@ -171,10 +176,12 @@ fn processes_that_count_apart_are_reported() {
     let opened = |limit, max_identities| {
         let warnings = Arc::clone(&warnings);
         let warn = move |text: &str| warnings.lock().unwrap().push(text.to_owned());
-        OpenOptions::new()
+        Options::new()
             .max_identities(max_identities)
             .on_warning(warn)
-            .open(folder.path(), "test", &policies(limit))
+            .folder(folder.path())
+            .name("test")
+            .open_str(limit)
             .unwrap()
     };
     let first = opened(BUCKET, 100);
@@ -194,21 +201,24 @@ fn another_cap_takes_effect_when_a_process_is_alone() {
     let folder = tempfile::tempdir().unwrap();
     let limiter = open(folder.path(), BUCKET, 10);
     (0..8).for_each(|key| assert!(limiter.allow(format!("key-{key}"))));
-    assert_eq!(open(folder.path(), BUCKET, 1_000).max_identities(), 10, "the file is in use");
+    assert_eq!(open(folder.path(), BUCKET, 1_000).capabilities().max_identities().unwrap(), 10, "the file is in use");
     drop(limiter);
     for (asked, expected) in [(1_000, 1_000), (5, 1_000), (8, 8)] {
         let limiter = open(folder.path(), BUCKET, asked);
-        assert_eq!((limiter.max_identities(), limiter.len()), (expected, 8));
-        assert!((0..8).all(|key| limiter.remaining(format!("key-{key}")) == 9_999));
-        assert_eq!(limiter.peek("new").kind, if expected == 8 { Kind::Saturated } else { Kind::Allowed });
+        assert_eq!((limiter.capabilities().max_identities().unwrap(), limiter.len()), (expected, 8));
+        assert!((0..8).all(|key| limiter.remaining(format!("key-{key}")).wait().unwrap() == 9_999));
+        assert_eq!(
+            limiter.peek("new").wait().unwrap().kind,
+            if expected == 8 { Kind::Saturated } else { Kind::Allowed }
+        );
     }
 }
 
 #[test]
 fn a_batch_is_checked_at_one_time() {
     let folder = tempfile::tempdir().unwrap();
-    let limiter = HostLimiter::open(folder.path(), "batch", &policies("2/hour")).unwrap();
-    let decisions = limiter.check_many(&["ada", "bob", "ada", "ada"], 1).unwrap();
+    let limiter = options(folder.path(), "batch").open_str("2/hour").unwrap();
+    let decisions = limiter.check_many(&["ada", "bob", "ada", "ada"], 1).wait().unwrap();
     let allowed: Vec<_> = decisions.iter().map(ratelimit_core::Decision::is_allowed).collect();
     assert_eq!(allowed, [true, true, true, false]);
     assert!(decisions.iter().all(|decision| decision.at_ms == decisions[0].at_ms && !decision.degraded));
@@ -220,15 +230,15 @@ fn a_deleted_file_is_reported_once_and_keeps_counting() {
     let (sender, warnings) = mpsc::channel();
     let [deleted, kept] = ["deleted", "kept"].map(|folder| {
         let sender = sender.clone();
-        let options = OpenOptions::new().on_warning(move |text| sender.send(text.to_owned()).unwrap());
-        options.open(parent.path().join(folder), "login", &policies(BUCKET)).unwrap()
+        let options = Options::new().on_warning(move |text| sender.send(text.to_owned()).unwrap());
+        options.folder(parent.path().join(folder)).name("login").open_str(BUCKET).unwrap()
     });
     let folder = parent.path().join("deleted");
     fs::remove_dir_all(&folder).unwrap();
     for remaining in [9_999, 9_998] {
         // A check looks at its file once a second.
         std::thread::sleep(Duration::from_millis(1_050));
-        assert_eq!([deleted.check("ada").remaining, kept.check("ada").remaining], [remaining; 2]);
+        assert_eq!([deleted.check("ada").wait().remaining, kept.check("ada").wait().remaining], [remaining; 2]);
     }
     let warnings: Vec<_> = warnings.try_iter().collect();
     let says = format!("the file of \"login\" in {} has been deleted", folder.display());

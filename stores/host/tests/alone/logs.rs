@@ -1,6 +1,7 @@
 //! Long logs of sliding windows.
 
-use crate::common::{file, open, policies};
+use crate::common::{Calls, file, open};
+use crate::policies;
 use ratelimit_core::driver::Operation;
 use ratelimit_core::{AsKey, Records};
 use std::fs;
@@ -38,17 +39,17 @@ fn a_log_in_a_tree_decides_like_one_in_a_record() {
                     _ => Operation::charge(key.as_key(), cost, None),
                 };
                 let operation = operation.unwrap();
-                let reply = limiter.supervisor.start_valid(operation, Some(now_ms)).wait();
+                let reply = limiter.start(operation, Some(now_ms)).wait().unwrap();
                 assert_eq!(Ok(reply), records.apply(&mut record, operation, now_ms), "{limit}, step {step}");
                 continue;
             }
             let expected = records.decide(&mut record, now_ms, cost, true).unwrap();
             assert_eq!(limiter.check_at(key, now_ms, cost), Ok(expected), "{limit}, step {step}");
             taken.extend(expected.is_allowed().then_some(expected));
-            let usage = limiter.supervisor.start_usage(key.as_key(), Some(now_ms)).wait();
+            let usage = limiter.start_usage(key.as_key(), Some(now_ms)).wait();
             assert_eq!(usage.ok(), records.usage(&record, now_ms).ok(), "{limit}, step {step}");
         }
-        assert!(limiter.reset(key));
+        assert!(limiter.reset(key).wait().unwrap());
         let bytes = fs::read(file(folder.path())).unwrap();
         assert!(bytes[4_096..].chunks(128).all(|slot| slot[28] == 0), "{limit}: a slot was lost");
     }
@@ -71,10 +72,10 @@ fn times_in_the_future_are_clamped_by_the_next_check() {
     let tomorrow_ms = limiter.now_ms() + 86_400_000;
     assert!((0..100).all(|step| limiter.check_at("ada", tomorrow_ms + step, 1).unwrap().is_allowed()));
     let block = Operation::Block { key: "bob".as_key(), for_ms: 1_000 };
-    limiter.supervisor.start_valid(block, Some(tomorrow_ms)).wait();
-    let bob = limiter.check("bob");
+    limiter.start(block, Some(tomorrow_ms)).wait().unwrap();
+    let bob = limiter.check("bob").wait();
     assert_eq!((bob.blocked, bob.at_ms), (true, tomorrow_ms + 1_000), "a block stays");
-    assert_eq!(limiter.check("ada").retry_after_ms.map(|wait_ms| (wait_ms + 300_000) / 600_000), Some(6));
+    assert_eq!(limiter.check("ada").wait().retry_after_ms.map(|wait_ms| (wait_ms + 300_000) / 600_000), Some(6));
     assert_eq!(limiter.remaining_at("ada", limiter.now_ms() + 3_600_010), Ok(100));
 }
 
@@ -88,7 +89,7 @@ fn times_in_the_future_are_clamped_to_a_step() {
     assert!((0..100).all(|step| limiter.check_at("ada", tomorrow_ms + step * 60_000, 1).unwrap().is_allowed()));
     assert!(limiter.check_at("bob", tomorrow_ms, 100).unwrap().is_allowed());
     for key in ["ada", "bob"] {
-        let denial = limiter.check(key);
+        let denial = limiter.check(key).wait();
         let retry_at_ms = denial.at_ms + denial.retry_after_ms.unwrap();
         assert!(retry_at_ms.is_multiple_of(60_000) && retry_at_ms < tomorrow_ms + 2 * 86_400_000, "{key}: {denial:?}");
     }

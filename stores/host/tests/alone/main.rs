@@ -11,3 +11,7 @@ mod common;
 mod files;
 mod logs;
 mod versions;
+
+fn policies(text: &str) -> Vec<ratelimit_core::Policy> {
+    ratelimit_core::Policy::parse_stack(text).expect("the text is a limit")
+}

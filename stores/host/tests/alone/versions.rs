@@ -1,8 +1,8 @@
 //! Files of each version of the format keep their counts.
 
-use crate::common::{file, open};
+use crate::common::{Calls, file, open};
+use ratelimit_any::Handle;
 use ratelimit_core::{Key, Kind};
-use ratelimit_host::HostLimiter;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};
 use std::path::Path;
@@ -33,7 +33,7 @@ fn format(folder: &TempDir) -> (u8, bool) {
     (bytes[8], bytes[4_096..].chunks(128).any(|slot| slot[28] == 3))
 }
 
-fn assert_counts(limiter: &HostLimiter) {
+fn assert_counts(limiter: &Handle) {
     // "ada" took a permit each 2 seconds up to here, so her log needs further slots.
     let ada = limiter.peek_at("ada", START_MS + 120_000, 1).unwrap();
     assert_eq!((ada.kind, ada.policy, ada.remaining, ada.at_ms), (Kind::Allowed, 0, 0, START_MS + 120_000));
@@ -51,7 +51,7 @@ fn a_process_that_is_alone_reads_each_version_and_leaves_the_newest() {
         let folder = folder_with(version, is_from_here);
         for _ in 0..2 {
             let limiter = open(folder.path(), STACK, 4);
-            assert_eq!((limiter.max_identities(), limiter.len()), (4, 3));
+            assert_eq!((limiter.capabilities().max_identities().unwrap(), limiter.len()), (4, 3));
             assert_counts(&limiter);
             assert_eq!(format(&folder), (2, true));
             assert_eq!(fs::metadata(file(folder.path())).unwrap().len(), 16_384, "unused room is kept");

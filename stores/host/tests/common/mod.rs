@@ -1,7 +1,9 @@
 //! What both test programs use.
 
-use ratelimit_core::Policy;
-use ratelimit_host::{HostLimiter, OpenOptions};
+mod calls;
+
+pub(crate) use calls::Calls;
+use ratelimit_any::{Handle, Options};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,16 +15,14 @@ pub(crate) const LOG: &str = "sliding 300/day";
 /// Outlasts any wait for the lock on a busy machine.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 
-pub(crate) fn policies(text: &str) -> Vec<Policy> {
-    Policy::parse_stack(text).expect("the text is a limit")
+/// Returns the default options for a limit in a folder. Its file is closed as soon as its handle is dropped.
+pub(crate) fn options(folder: &Path, name: &str) -> Options {
+    Options::new().folder(folder).name(name)
 }
 
-pub(crate) fn open(folder: &Path, limit: &str, max_identities: u64) -> HostLimiter {
-    OpenOptions::new()
-        .deadline(DEADLINE)
-        .max_identities(max_identities)
-        .open(folder, "test", &policies(limit))
-        .expect("the folder can be used")
+pub(crate) fn open(folder: &Path, limit: &str, max_identities: u64) -> Handle {
+    let options = options(folder, "test").deadline(DEADLINE).max_identities(max_identities);
+    options.open_str(limit).expect("the folder can be used")
 }
 
 /// Returns the file of the only limit in a folder.

@@ -1,6 +1,6 @@
 //! What a check and the opening of a file cost. Times are those of the processor, so a busy machine does not matter.
 
-use crate::common::{BUCKET, open};
+use crate::common::{BUCKET, Calls, open};
 use crate::meter::{Meter, allocations};
 use ratelimit_core::{Decision, Kind};
 use rustix::time::{ClockId, clock_gettime};
@@ -57,7 +57,7 @@ fn many_keys_make_the_opening_no_slower() {
         let limiter = open(folder.path(), BUCKET, 100_000);
         assert!((0..keys).all(|key| limiter.allow(key.to_string())));
         drop(limiter);
-        least_time(|| assert_eq!(open(folder.path(), BUCKET, 100_000).remaining("7"), 9_999))
+        least_time(|| assert_eq!(open(folder.path(), BUCKET, 100_000).remaining("7").wait().unwrap(), 9_999))
     });
     assert!(many <= 10 * few, "{many:?} against {few:?}");
 }

@@ -1,6 +1,6 @@
 //! Processes are killed at random moments, also inside a change of the table.
 
-use crate::common::{BUCKET, LOG, open};
+use crate::common::{BUCKET, Calls, LOG, open};
 use crate::worker::{self, TREE};
 use std::hash::{BuildHasher, RandomState};
 use std::thread::sleep;
@@ -38,18 +38,18 @@ fn kill_processes(kills: u64) {
             let bytes = std::fs::read(folder.path().join(name)).unwrap();
             u64::from_le_bytes(bytes.try_into().unwrap())
         });
-        let now = 10_000 - u64::from(bucket.remaining("ada"));
+        let now = 10_000 - u64::from(bucket.remaining("ada").wait().unwrap());
         let counted: u64 = counted.iter().sum();
         // A process can die between a decision and its note of it.
         assert!((counted..=counted + 2).contains(&now), "pair {pair}: {now} permits taken, {counted} noted");
         (taken, lost) = (taken + now, lost + now - counted);
         for name in &names {
-            assert_eq!(bucket.remaining(name.as_str()), 9_999, "the key of {name} was lost");
-            assert!(log.remaining(name.as_str()) < 300, "the log of {name} was lost");
+            assert_eq!(bucket.remaining(name.as_str()).wait().unwrap(), 9_999, "the key of {name} was lost");
+            assert!(log.remaining(name.as_str()).wait().unwrap() < 300, "the log of {name} was lost");
         }
-        assert!(bucket.reset("ada") && !bucket.reset("ada"));
+        assert!(bucket.reset("ada").wait().unwrap() && !bucket.reset("ada").wait().unwrap());
         for name in &names {
-            (0..7).for_each(|other| _ = bucket.reset(format!("{name} {other}")));
+            (0..7).for_each(|other| _ = bucket.reset(format!("{name} {other}")).wait().unwrap());
         }
         // The last call may have begun a sweep, and so moved the window, before it was killed.
         assert!((1..=999_801).contains(&tree.remaining_at("ada", 0).unwrap()), "grants were lost");

@@ -1,10 +1,11 @@
 //! Several processes use one file.
 
-use crate::common::{BUCKET, DEADLINE, LOG, open};
+use crate::common::{BUCKET, Calls, DEADLINE, LOG, open, options};
 use crate::worker::{self, WINDOWS};
-use ratelimit_core::queue::{Permits, Step, Waiting};
-use ratelimit_core::{Kind, Limiter};
-use ratelimit_host::{AnyLimiter, HostLimiter};
+use ratelimit_any::{AsKey, Handle, Kind, Limiter, ManualClock};
+use ratelimit_core::driver::Step;
+use ratelimit_core::queue::{self, Permits, Waiting};
+use std::sync::Arc;
 use std::task::Waker;
 
 #[test]
@@ -16,7 +17,7 @@ fn processes_together_take_exactly_the_limit() {
         assert_eq!(allowed.iter().sum::<u64>(), expected, "{limit}: {allowed:?}");
         assert!(children.iter_mut().all(|child| child.wait().unwrap().success()));
         // The counts stay when all processes have ended.
-        assert_eq!(open(folder.path(), limit, 100).remaining("ada"), 0);
+        assert_eq!(open(folder.path(), limit, 100).remaining("ada").wait().unwrap(), 0);
     }
 }
 
@@ -28,14 +29,14 @@ fn processes_together_store_exactly_max_identities() {
     assert!(children.iter_mut().all(|child| child.wait().unwrap().success()));
     assert_eq!(allowed.iter().sum::<u64>(), 1_000, "{allowed:?}");
     let limiter = open(folder.path(), BUCKET, 1_000);
-    assert_eq!((limiter.len(), limiter.check("new").kind), (1_000, Kind::Saturated));
+    assert_eq!((limiter.len(), limiter.check("new").wait().kind), (1_000, Kind::Saturated));
 }
 
 #[test]
 fn limiters_and_threads_of_one_process_share_the_counts() {
     let folder = tempfile::tempdir().unwrap();
     let limiters = [open(folder.path(), BUCKET, 100), open(folder.path(), BUCKET, 100)];
-    let count = |limiter: &HostLimiter| (0..4_000).filter(|_| limiter.allow("ada")).count();
+    let count = |limiter: &Handle| (0..4_000).filter(|_| limiter.allow("ada")).count();
     let [first, second] = &limiters;
     let allowed: usize = std::thread::scope(|scope| {
         let threads = [first, second, first, second].map(|limiter| scope.spawn(move || count(limiter)));
@@ -64,28 +65,36 @@ fn threads_that_wait_in_two_processes_share_the_permits() {
 
 #[test]
 fn a_forked_process_does_not_wait_for_the_threads_of_its_parent() {
-    let limiter: Limiter = "5/minute".parse().unwrap();
+    let limiter: Limiter = "sliding 5/hour".parse().unwrap();
     // What a child finds after the fork: a caller in front that is not there.
     limiter.queue().enter_process(u32::MAX);
-    let _caller = limiter.queue().join("ada", u64::MAX).unwrap();
-    let limiter = AnyLimiter::Memory(limiter);
-    assert!(limiter.consume_blocking("ada", 1, Some(DEADLINE)).unwrap().is_allowed());
+    assert!(limiter.allow("ada"));
+    let mut of_parent = Waiting::new("ada", 5, None).unwrap();
+    assert!(matches!(of_parent.poll(&limiter, Waker::noop()), Ok(queue::Step::Sleep { .. })));
+    let handle = Handle::from(Arc::new(limiter));
+    assert!(handle.consume("ada", 1, Some(DEADLINE)).wait().unwrap().is_allowed());
 }
 
 #[test]
-fn a_waiting_call_notices_another_reset_within_a_minute_and_needs_no_such_timer_in_memory() {
-    let folder = tempfile::tempdir().unwrap();
-    let [own, other] = [(); 2].map(|()| open(folder.path(), "sliding 1/hour", 100));
-    let now_ms = own.now_ms();
-    assert!(other.check_at("ada", now_ms, 1).unwrap().is_allowed());
-    let mut waiting = Waiting::new("ada", 1, None).unwrap();
-    assert_eq!(waiting.poll_at(&own, now_ms, Waker::noop()), Ok(Step::Sleep { wait_ms: Some(60_000) }));
-    assert!(other.reset("ada"));
-    let step = waiting.poll_at(&own, now_ms + 60_000, Waker::noop());
-    assert!(matches!(step, Ok(Step::Done(decision)) if decision.is_allowed()), "{step:?}");
+fn a_waiting_call_notices_another_reset_within_a_minute() {
+    let (folder, clock) = (tempfile::tempdir().unwrap(), ManualClock::default());
+    let options = options(folder.path(), "test").deadline(DEADLINE).clock(clock.clone());
+    let [own, other] = [(); 2].map(|()| options.open_str("sliding 1/hour").unwrap());
+    assert!(other.allow("ada"));
+    let mut waiting = own.wait("ada".as_key(), 1, None);
+    assert!(matches!(waiting.poll(Waker::noop()), Step::Sleep(_)));
+    assert!(other.reset("ada").wait().unwrap());
+    clock.advance(59_999).unwrap();
+    assert!(matches!(waiting.poll(Waker::noop()), Step::Sleep(_)), "nothing tells this process of the reset");
+    clock.advance(1).unwrap();
+    assert!(matches!(waiting.poll(Waker::noop()), Step::Done(Ok(decision)) if decision.is_allowed()));
+}
 
-    let in_memory: Limiter = "sliding 1/hour".parse().unwrap();
-    assert!(in_memory.check_at("ada", now_ms, 1).unwrap().is_allowed());
-    let mut waiting = Waiting::new("ada", 1, None).unwrap();
-    assert_eq!(waiting.poll_at(&in_memory, now_ms, Waker::noop()), Ok(Step::Sleep { wait_ms: Some(3_600_000) }));
+#[test]
+fn a_waiting_call_needs_no_timer_of_a_minute_in_memory() {
+    let limiter: Limiter = "sliding 1/hour".parse().unwrap();
+    let now_ms = limiter.clock().now_ms();
+    assert!(limiter.check_at("ada", now_ms, 1).unwrap().is_allowed());
+    let step = Waiting::new("ada", 1, None).unwrap().poll_at(&limiter, now_ms, Waker::noop());
+    assert_eq!(step, Ok(queue::Step::Sleep { wait_ms: Some(3_600_000) }));
 }

@@ -1,9 +1,9 @@
 //! A file takes room as keys come, and limits on when there is none.
 
-use crate::common::{BUCKET, file, open, policies};
+use crate::common::{BUCKET, Calls, file, open, options};
 use crate::worker;
+use ratelimit_any::Options;
 use ratelimit_core::Kind;
-use ratelimit_host::{HostLimiter, OpenOptions};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -17,7 +17,7 @@ fn a_file_grows_with_its_keys() {
     let metadata = || fs::metadata(file(folder.path())).unwrap();
     assert_eq!((second.len(), metadata().len()), (0, 16_384));
     assert!((0..10_000).all(|key| first.allow(key.to_string())));
-    assert!((0..10_000).all(|key| second.remaining(key.to_string()) == 9_999));
+    assert!((0..10_000).all(|key| second.remaining(key.to_string()).wait().unwrap() == 9_999));
     assert!(metadata().len() <= 16_384 + 10_000 * 144);
     assert!(metadata().blocks() * 512 >= metadata().len(), "the room is not reserved");
 }
@@ -49,7 +49,7 @@ fn set_room(bytes: Option<u64>) {
 
 fn opening(folder: &Path) {
     set_room(Some(8_192));
-    let error = HostLimiter::open(folder, "test", &policies(BUCKET)).unwrap_err();
+    let error = options(folder, "test").open_str(BUCKET).unwrap_err();
     set_room(None);
     assert!(error.to_string().starts_with("cannot get room for "), "{error}");
     assert_eq!(fs::metadata(file(folder)).unwrap().len(), 0);
@@ -59,8 +59,8 @@ fn opening(folder: &Path) {
 fn keys(folder: &Path) {
     set_room(Some(65_536));
     let (sender, warnings) = mpsc::channel();
-    let options = OpenOptions::new().on_warning(move |text| sender.send(text.to_owned()).unwrap());
-    let limiter = options.open(folder, "login", &policies("sliding 2/10s")).unwrap();
+    let options = Options::new().on_warning(move |text| sender.send(text.to_owned()).unwrap());
+    let limiter = options.folder(folder).name("login").open_str("sliding 2/10s").unwrap();
     let kind = |key: &str, now_ms| limiter.check_at(key, now_ms, 1).unwrap().kind;
     let fill = |now_ms| (0..1_000).filter(|key| kind(&format!("{now_ms} {key}"), now_ms) == Kind::Allowed).count();
     // 480 slots, without the first one and the reserve.
@@ -80,8 +80,8 @@ fn keys(folder: &Path) {
 fn log(folder: &Path) {
     set_room(Some(32_768));
     // Standard error may be a file that is already longer than this limit.
-    let options = OpenOptions::new().on_warning(|_| {});
-    let limiter = options.open(folder, "test", &policies("sliding 5000/10s")).unwrap();
+    let options = Options::new().on_warning(|_| {});
+    let limiter = options.folder(folder).name("test").open_str("sliding 5000/10s").unwrap();
     let decisions = (0..3_000).map(|now_ms| limiter.check_at("ada", now_ms, 1).unwrap());
     let (taken, refused): (Vec<_>, Vec<_>) = decisions.partition(|decision| decision.is_allowed());
     assert!((1_000..1_300).contains(&taken.len()), "{}", taken.len());

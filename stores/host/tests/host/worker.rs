@@ -1,7 +1,6 @@
 //! What the tests run in processes of their own: this program again, with a task in its environment.
 
-use crate::common::{BUCKET, LOG, open, policies};
-use ratelimit_host::HostLimiter;
+use crate::common::{BUCKET, Calls, LOG, open, options};
 use std::env;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -91,7 +90,7 @@ fn count(folder: &Path, own: &str) {
         taken += u64::from(bucket.allow("ada"));
         file.write_all_at(&taken.to_le_bytes(), 0).unwrap();
         // Keys come and go, and logs grow.
-        let _ = (bucket.check(&*other), bucket.reset(&*other), log.check(own));
+        let _ = (bucket.check(&*other).wait(), bucket.reset(&*other).wait().unwrap(), log.check(own).wait());
         // A tree gets and loses nodes all the time.
         assert!(!tree.check_at("ada", from_ms + turn, 1).unwrap().degraded);
         if turn == 0 {
@@ -106,7 +105,7 @@ fn wait(folder: &Path) -> usize {
     let first_300 = open(&folder.join("total"), LOG, 100);
     wait_for_start(folder);
     let count = || {
-        let decisions = (0..).map(|_| limiter.consume_blocking("ada", 1, None).unwrap());
+        let decisions = (0..).map(|_| limiter.consume("ada", 1, None).wait().unwrap());
         decisions.take_while(|decision| decision.is_allowed() && first_300.allow("ada")).count()
     };
     thread::scope(|scope| {
@@ -117,10 +116,10 @@ fn wait(folder: &Path) -> usize {
 
 /// Checks one key for longer than the default deadline. Prints how many calls the file allowed.
 fn contend(folder: &Path) {
-    let limiter = HostLimiter::open(folder, "test", &policies(LOG)).unwrap();
+    let limiter = options(folder, "test").open_str(LOG).unwrap();
     wait_for_start(folder);
     let until_ms = limiter.now_ms() + 1_500;
-    let decisions = (0..).map_while(|_| (limiter.now_ms() < until_ms).then(|| limiter.check("ada")));
+    let decisions = (0..).map_while(|_| (limiter.now_ms() < until_ms).then(|| limiter.check("ada").wait()));
     println!("result {}", decisions.filter(|decision| decision.is_allowed() && !decision.degraded).count());
     assert_eq!(limiter.stats().failed, 0);
 }
@@ -136,6 +135,6 @@ fn hold(folder: &Path) {
     let limiter = open(folder, "100/second", 100);
     println!("result 0");
     loop {
-        let _ = limiter.peek("ada");
+        let _ = limiter.peek("ada").wait().unwrap();
     }
 }

@@ -1,7 +1,7 @@
 //! Chooses between the two readings of an ambiguous URL.
 //!
-//! The literal one goes first, because released versions use it. The first that connects stays, so that an outage
-//! cannot move a process to other counters.
+//! The literal one goes first. That order is fixed, because it decides which database has the counters. The first that
+//! connects stays, so that an outage cannot move a process to other counters.
 
 use crate::errors::{code, is_exhausted};
 use crate::parameters::Reading::{self, Alternative, Literal};

@@ -1,16 +1,16 @@
 //! When the catalog is written. `stores/shared/tests/shared/catalog.rs` has the rules that all stores share.
 
-use ratelimit_core::Policy;
+use ratelimit_any::Options;
 use ratelimit_postgres::Postgres;
-use ratelimit_shared::SharedOptions;
 use ratelimit_testkit::{PostgresServer, until};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Queries three limits through a new store, whose first call audits the catalog.
 async fn use_limits(url: &str) {
-    let (store, policies) = (Postgres::new(url).unwrap(), Policy::parse_stack("5/day").unwrap());
+    let options = Options::new().store(Arc::new(Postgres::new(url).unwrap())).deadline(Duration::from_secs(60));
     for name in ["a", "b", "c"] {
-        let limiter = SharedOptions::new().deadline(Duration::from_secs(60)).open(&policies, name, &store).unwrap();
+        let limiter = options.clone().name(name).open_str("5/day").unwrap();
         assert!(!limiter.peek("ada").await.unwrap().degraded);
     }
 }

@@ -38,8 +38,11 @@ async fn version_1_is_read_and_written() {
     let written = [ROWS, COLUMNS].map(|sql| server.run(sql));
     server.run("DROP SCHEMA ratelimit CASCADE");
     server.run(include_str!("version-1.sql"));
+    server.run(include_str!("version-1-records-2.sql"));
     assert_eq!(written, [ROWS, COLUMNS].map(|sql| server.run(sql)));
 
+    server.run("DROP SCHEMA ratelimit CASCADE");
+    server.run(include_str!("version-1.sql"));
     let counts = open(&server.url, LIMIT);
     assert_eq!(counts.decide("ada".as_key(), Some(AT_MS + 2_000), 1, true).await.unwrap().remaining, 2);
     assert_eq!(counts.decide(parts.as_key(), Some(AT_MS + 2_000), 1, true).await.unwrap().retry_after_ms, Some(58_000));
@@ -58,8 +61,11 @@ async fn lease_ids_are_read_and_written() {
     let written = server.run(ROWS);
     server.run("DELETE FROM ratelimit.records_v1");
     server.run(include_str!("version-1-leases.sql"));
+    server.run(include_str!("version-1-records-2.sql"));
     assert_eq!(written, server.run(ROWS));
 
+    server.run("DELETE FROM ratelimit.records_v1");
+    server.run(include_str!("version-1-leases.sql"));
     let now_ms = Some(AT_MS + 1_000);
     assert!(!send(&*backend, lease(Put, 3), now_ms).await.decision().is_allowed());
     assert_eq!(send(&*backend, lease(Put, 1), now_ms).await.decision().remaining, 99_989);

@@ -33,9 +33,8 @@ fn of_ids(server: &PostgresServer, column: &str) -> String {
 #[ignore = "needs postgres"]
 async fn the_store_agrees_with_the_model() {
     let server = PostgresServer::start(&[]);
-    let forget_log = || drop(server.run(&format!("DELETE FROM ratelimit.records_v1 WHERE NOT {IS_IDS}")));
     for case in all_cases() {
-        replay(&case, |limit| open(&server, limit), forget_log).await;
+        replay(&case, |limit| open(&server, limit)).await;
     }
 }
 

@@ -1,8 +1,8 @@
 //! How many sockets a process takes at a server that queues its logins or queries. The tests move tokio's clock.
 
-use crate::{host_of, open, open_with_default_deadline, skip};
+use crate::{Direct, host_of, open, open_with_default_deadline, skip};
 use ratelimit_core::AsKey;
-use ratelimit_shared::{Counts, StoreError};
+use ratelimit_shared::StoreError;
 use ratelimit_testkit::{PostgresServer, until};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -128,7 +128,7 @@ async fn count_clients(console: &Client, state: &str) -> usize {
 }
 
 /// Makes a call, and lets a second pass.
-async fn call_and_skip(counts: &Arc<dyn Counts>) {
+async fn call_and_skip(counts: &Arc<Direct>) {
     tokio::spawn(counts.decide("bob".as_key(), None, 1, false));
     sleep(Duration::from_millis(10)).await;
     skip(1).await;

@@ -4,6 +4,9 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod catalog;
+#[allow(dead_code, reason = "the tests of Redis use the rest")]
+#[path = "../../../redis/tests/redis/direct.rs"]
+mod direct;
 mod failovers;
 mod format;
 mod leases;
@@ -17,10 +20,9 @@ mod supavisor;
 mod timers;
 mod urls;
 
-use ratelimit_core::driver::{Health, Operation, Reply, Times};
-use ratelimit_core::{KeyRef, Policy};
+use direct::Direct;
+use ratelimit_core::driver::DEFAULT_DEADLINE_MS;
 use ratelimit_postgres::Postgres;
-use ratelimit_shared::{Answer, Applied, Apply, Counts, Store};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{advance, pause, resume};
@@ -37,26 +39,12 @@ fn host_of(url: &str) -> &str {
     url.split(['@', '/']).nth(3).unwrap()
 }
 
-/// Gives each call a deadline that a busy machine does not reach.
-#[derive(Debug)]
-struct LongDeadline(Arc<dyn Counts>);
-
-impl Apply for LongDeadline {
-    fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        self.0.apply(operation, Times { deadline_ms: 60_000, ..times })
-    }
-
-    fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
-        self.0.as_apply().unwrap().health(key)
-    }
-}
-
-/// Opens a limit with a connection of its own, as another process would.
-fn open(url: &str, limit: &str) -> Arc<dyn Counts> {
-    Arc::new(Applied(LongDeadline(open_with_default_deadline(url, limit))))
+/// Opens a limit with a connection of its own, as another process would. A busy machine does not reach its deadline.
+fn open(url: &str, limit: &str) -> Arc<Direct> {
+    Direct::open(&Postgres::new(url).unwrap(), "api", limit, 60_000)
 }
 
 /// For tests that hold a login or a query back, because the deadline paces the store's further logins.
-fn open_with_default_deadline(url: &str, limit: &str) -> Arc<dyn Counts> {
-    Postgres::new(url).unwrap().open("api", &Policy::parse_stack(limit).unwrap()).unwrap()
+fn open_with_default_deadline(url: &str, limit: &str) -> Arc<Direct> {
+    Direct::open(&Postgres::new(url).unwrap(), "api", limit, DEFAULT_DEADLINE_MS)
 }

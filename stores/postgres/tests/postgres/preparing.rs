@@ -1,10 +1,9 @@
 //! Which connections prepare their statements, and that no count depends on it.
 
-use crate::{host_of, open, skip};
+use crate::{Direct, host_of, open, skip};
 use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_postgres::inspect;
-use ratelimit_shared::Counts;
 use ratelimit_testkit::{PostgresServer, until};
 use std::sync::Arc;
 use tokio::io::copy_bidirectional;
@@ -30,12 +29,12 @@ fn log(server: &PostgresServer) -> String {
     server.run("SELECT pg_read_file(current_setting('data_directory') || '/../log')")
 }
 
-async fn check(counts: &Arc<dyn Counts>, key: &str) -> u32 {
+async fn check(counts: &Arc<Direct>, key: &str) -> u32 {
     counts.decide(key.as_key(), None, 1, true).await.unwrap().remaining
 }
 
 /// Checks a new key three times, and returns whether that has run a prepared statement.
-async fn prepares(server: &PostgresServer, counts: &Arc<dyn Counts>, key: &str) -> bool {
+async fn prepares(server: &PostgresServer, counts: &Arc<Direct>, key: &str) -> bool {
     let before = log(server).len();
     for remaining in [999, 998, 997] {
         assert_eq!(check(counts, key).await, remaining);

@@ -111,7 +111,7 @@ fn a_wrong_address_says_what_to_write_and_hides_the_password() {
         ("redis://:hidden@h/first", "has no valid database"),
         ("redis://:hidden@h,i", "write redis+cluster://"),
         ("redis+sentinel://:hidden@h", "has no service"),
-        ("redis+cluster://:hidden@h/1", "only database 0"),
+        ("redis+cluster://:hidden@h/1", "has a database, but this store supports only database 0"),
         ("redis://:hidden@h?ssl=maybe", "has \"maybe\" as ssl; write true or false"),
         ("rediss://:hidden@h?ssl_check_hostname=maybe", "has \"maybe\" as ssl_check_hostname; write true or false"),
         ("redis+cluster://:hidden@h?join_keys=true", "has join_keys=true, but a cluster"),

@@ -3,10 +3,11 @@
 use crate::deadlines::options;
 use crate::{policies, until};
 use futures_util::future::join_all;
+use ratelimit_any::Handle;
 use ratelimit_core::driver::stack_text;
 use ratelimit_redis::{Redis, catalog};
 use ratelimit_shared::catalog::{Catalog, header, updated};
-use ratelimit_shared::{Shared, hex, identity, wall_clock_ms};
+use ratelimit_shared::{hex, identity, wall_clock_ms};
 use ratelimit_testkit::redis::Server;
 use redis::{Client, cmd};
 use std::sync::mpsc::{Receiver, channel};
@@ -20,13 +21,13 @@ const KEY: &str = "rl1:.catalog:login:4cede753f6e87bdf";
 const FIXTURE: &str = include_str!("version-1-catalog.txt");
 
 /// Returns a limiter and its warnings, which must come on this thread.
-fn open(url: &str, name: &str, limit: &str) -> (Shared, Receiver<String>) {
+fn open(url: &str, name: &str, limit: &str) -> (Handle, Receiver<String>) {
     let ((sender, warnings), caller) = (channel(), thread::current().id());
-    let options = options().on_warning(move |text| {
+    let options = options(url).name(name).on_warning(move |text| {
         assert_eq!(thread::current().id(), caller);
         let _ = sender.send(text.to_owned());
     });
-    (options.open(&policies(limit), name, &Redis::new(url).unwrap()).unwrap(), warnings)
+    (options.open_str(limit).unwrap(), warnings)
 }
 
 /// Makes one check, as a short-lived process does, and returns its warnings.
@@ -106,8 +107,8 @@ fn calls_of(server: &Server, command: &str) -> u64 {
 
 /// Lets 20 limiters reconnect to these primaries: first with all data, then after each way of losing some.
 async fn is_written_again_only_after_a_loss(url: &str, primaries: &[Server]) {
-    let redis = Redis::new(url).unwrap();
-    let open = |number| options().open(&policies(OLD), &format!("tenant{number}"), &redis).unwrap();
+    let options = options(url);
+    let open = |number| options.clone().name(&format!("tenant{number}")).open_str(OLD).unwrap();
     let limiters = Vec::from_iter((0..20).map(open));
     let total = |count: fn(&Server) -> u64| primaries.iter().map(count).sum::<u64>();
     let keys = || total(|server| server.run("DBSIZE")[1..].parse().unwrap());

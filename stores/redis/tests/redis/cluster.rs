@@ -2,9 +2,9 @@
 
 use crate::deadlines::long_and_default;
 use crate::tls::Certificates;
-use crate::{limiter, open, take, until};
+use crate::{Direct, limiter, open, take, until};
 use ratelimit_core::{AsKey, DecidedBy};
-use ratelimit_shared::{Counts, StoreError};
+use ratelimit_shared::StoreError;
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::{Server, valkey};
 use std::sync::Arc;
@@ -159,7 +159,7 @@ async fn a_cluster_is_reached_with_tls() {
 }
 
 /// Calls each key in turn until told to stop, and counts what is allowed.
-async fn call_all(counts: Arc<dyn Counts>, allowed: Arc<Vec<AtomicU32>>, is_over: Arc<AtomicU32>) {
+async fn call_all(counts: Arc<Direct>, allowed: Arc<Vec<AtomicU32>>, is_over: Arc<AtomicU32>) {
     while is_over.load(Ordering::SeqCst) == 0 {
         for (index, allowed) in allowed.iter().enumerate() {
             // An error has an unknown outcome. Such a call must not be repeated.
@@ -191,7 +191,7 @@ async fn a_cluster_keeps_its_limits_during_a_failover() {
     // A new client sees the failover, too.
     let start = Instant::now();
     let other = open(&url, "cluster", &limit);
-    let is_denied = |counts: Arc<dyn Counts>, index: usize| async move {
+    let is_denied = |counts: Arc<Direct>, index: usize| async move {
         let answer = counts.decide(format!("client {index}").as_key(), None, 1, false).await;
         answer.is_ok_and(|decision| !decision.is_allowed())
     };

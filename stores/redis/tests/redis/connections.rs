@@ -2,11 +2,11 @@
 
 use crate::deadlines::{LONG_DEADLINE_MS, open_with_default_deadline};
 use crate::network::Network;
-use crate::{open, take, until};
+use crate::{Direct, open, take, until};
 use futures_util::future::join_all;
 use ratelimit_core::AsKey;
 use ratelimit_core::driver::Operation;
-use ratelimit_shared::{Counts, StoreError, Times, now_ms};
+use ratelimit_shared::{StoreError, Times, now_ms};
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::Server;
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::time::sleep;
 
 /// Returns why a limiter skips the server.
-fn skipped(counts: &Arc<dyn Counts>) -> Option<String> {
-    counts.as_apply().unwrap().health(None).skipped(1000, now_ms()).map(|failure| failure.cause().to_owned())
+fn skipped(counts: &Arc<Direct>) -> Option<String> {
+    counts.backend.health(None).skipped(1000, now_ms()).map(|failure| failure.cause().to_owned())
 }
 
 #[tokio::test]
@@ -88,7 +88,7 @@ async fn a_probe_does_not_go_to_the_connection_that_has_timed_out() {
     let _lost = take(&counts, "ada");
     until("the call is written", async || network.lost_scripts() == 1).await;
     // A call is written a moment after it starts, so it times out before its connection counts as stalled.
-    counts.health(None).unwrap().missed(now_ms(), LONG_DEADLINE_MS);
+    counts.backend.health(None).missed(now_ms(), LONG_DEADLINE_MS);
     let times = Times { at_ms: None, deadline_ms: LONG_DEADLINE_MS, send_until_ms: now_ms() + 200 };
     let probe = counts.apply(Operation::Decide { key: "ada".as_key(), cost: 1, take: false }, times);
     assert_eq!((probe.await, network.lost_scripts()), (Err(StoreError::not_sent()), 1));

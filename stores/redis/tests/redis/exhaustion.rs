@@ -2,8 +2,8 @@
 
 use crate::tls::Certificates;
 use crate::{limiter, until};
+use ratelimit_any::Handle;
 use ratelimit_core::DecidedBy;
-use ratelimit_shared::Shared;
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::Server;
 use redis::{Connection, cmd};
@@ -22,7 +22,7 @@ fn fill_client_slots(server: &Server) -> Connection {
 }
 
 /// Asserts that the fallback decides a burst, further checks and a waiting call.
-async fn assert_limited_locally(limiter: &Shared) {
+async fn assert_limited_locally(limiter: &Handle) {
     let mut decisions = limiter.check_many(&["ada"; 50], 1).await.unwrap();
     for _ in 0..400 {
         decisions.push(limiter.check("ada").await);

@@ -1,14 +1,13 @@
 //! What other programs do to the server, and servers that restart.
 
-use crate::open;
+use crate::{Direct, open};
 use ratelimit_core::{AsKey, Decision};
-use ratelimit_shared::Counts;
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::Server;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-async fn take(counts: &Arc<dyn Counts>, key: &str) -> Decision {
+async fn take(counts: &Arc<Direct>, key: &str) -> Decision {
     counts.decide(key.as_key(), None, 1, true).await.expect("the server answers")
 }
 
@@ -80,7 +79,7 @@ async fn every_key_expires_and_reset_and_clear_delete_them() {
     let server = Server::start("redis-server", &[]);
     let limit = "300/360d; bucket 300 + 1/s; sliding 300/s";
     let (login, other) = (open(&server.url(), "login", limit), open(&server.url(), "other", limit));
-    let unused = |counts: &Arc<dyn Counts>| counts.reset("nobody".as_key());
+    let unused = |counts: &Arc<Direct>| counts.reset("nobody".as_key());
     for index in 0..2500 {
         let _ = take(&login, &format!("{{{index}}}*")).await;
     }

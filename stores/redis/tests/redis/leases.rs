@@ -50,7 +50,7 @@ async fn put(backend: &dyn Backend, byte: u8, at_ms: Option<u64>) -> Option<u32>
 async fn the_built_in_client_agrees_with_the_model() {
     let server = Server::start("redis-server", &[]);
     for case in all_cases() {
-        replay(&case, |limit| open(&server, limit, ""), || forget_log(&server)).await;
+        replay(&case, |limit| open(&server, limit, "")).await;
     }
 }
 
@@ -59,7 +59,7 @@ async fn the_built_in_client_agrees_with_the_model() {
 async fn a_text_client_agrees_with_the_model() {
     let server = Server::start("redis-server", &[]);
     for case in all_cases() {
-        replay(&case, |limit| TextClient::new([&server]).open("jobs", limit), || forget_log(&server)).await;
+        replay(&case, |limit| TextClient::new([&server]).open("jobs", limit)).await;
     }
 }
 
@@ -70,7 +70,7 @@ async fn unusual_servers_agree_with_the_model() {
     for unusual in [TextClient::without_struct, TextClient::with_32_bit_format, TextClient::with_key_locking] {
         for case in cases().unwrap() {
             let open = |limit: &str| unusual(TextClient::new([&server])).open("jobs", limit);
-            replay(&case, open, || forget_log(&server)).await;
+            replay(&case, open).await;
         }
     }
 }

@@ -1,15 +1,14 @@
 //! What views, charges and blocks need of a server, beyond right decisions.
 
-use crate::{LONG_DEADLINE_MS, check_view, open, policies, take, until};
+use crate::{LONG_DEADLINE_MS, check_view, limiter, open, policies, take, until};
 use futures_util::future::join_all;
-use ratelimit_core::driver::{Operation, Supervisor, Transport};
+use ratelimit_core::driver::{Operation, Transport};
 use ratelimit_core::{AsKey, Policy};
 use ratelimit_redis::Redis;
-use ratelimit_shared::{BackendContext, Counts, OpenError, Store, Times, default_settings};
+use ratelimit_shared::{BackendContext, Counts, OpenError, Store, Times};
 use ratelimit_testkit::free_port;
 use ratelimit_testkit::redis::Server;
 use std::sync::Arc;
-use tokio::time::sleep;
 
 const TIMES: Times = Times { at_ms: None, deadline_ms: LONG_DEADLINE_MS, send_until_ms: u64::MAX };
 const DAY_MS: u64 = 86_400_000;
@@ -78,12 +77,9 @@ async fn a_key_stays_until_its_block_and_its_debt_are_over() {
 #[ignore = "needs redis"]
 async fn a_view_of_a_limit_of_0_finds_its_server_again() {
     let port = free_port();
-    let (redis, closed) = (Redis::new(&format!("redis://127.0.0.1:{port}")).unwrap(), policies("0/day"));
-    let backend = redis.open_backend("plans", &closed, BackendContext::new(&redis, None, false)).unwrap();
-    let limiter = Arc::new(Supervisor::alone("plans", &closed, backend, default_settings()).unwrap());
-    let view = Arc::new(limiter.with_policies(&policies("1000/day")).unwrap());
-    let check = Operation::Decide { key: "ada".as_key(), cost: 1, take: true };
-    let is_degraded = async || view.start_valid(check, None).finish(sleep).await.decision().degraded;
+    let closed = limiter(&format!("redis://127.0.0.1:{port}"), "0/day");
+    let view = closed.with_limits("1000/day").unwrap();
+    let is_degraded = async || view.check("ada").await.degraded;
     for _ in 0..10 {
         assert!(is_degraded().await);
     }
@@ -108,6 +104,6 @@ fn a_store_that_delegates_open_keeps_all_features_and_its_description() {
     let backend = store.open_backend("plans", &policies("5/day"), BackendContext::new(&store, None, false)).unwrap();
     let view = backend.with_policies(&policies("9/day")).unwrap();
     let profile = view.profile();
-    assert!(profile.has_quotas && view.can_release("ada".as_key()) && profile.transport == Transport::Connections);
+    assert!(profile.has_quotas && profile.transport == Transport::Connections);
     assert_eq!(view.describe(), "your own store");
 }

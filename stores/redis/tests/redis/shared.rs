@@ -1,10 +1,9 @@
-//! The limiter `Shared` while the server or the network to it stops.
+//! A limiter while the server or the network to it stops.
 
-use crate::deadlines::{long_and_default, options};
+use crate::deadlines::{default_options, long_and_default, options, with_long_deadline};
 use crate::network::Network;
-use crate::{policies, until};
-use ratelimit_redis::Redis;
-use ratelimit_shared::{OnStoreError, SharedOptions};
+use crate::until;
+use ratelimit_any::OnStoreError;
 use ratelimit_testkit::redis::Server;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -13,9 +12,9 @@ use std::time::Duration;
 #[ignore = "needs redis"]
 async fn late_permits_of_refused_calls_are_given_back() {
     let server = Server::start("redis-server", &[]);
-    let redis = Redis::new(&server.url()).unwrap();
-    let [limiter, times_out] = [options(), SharedOptions::new().on_store_error(OnStoreError::Deny)]
-        .map(|options| options.open(&policies("4/360d"), "test", &redis).unwrap());
+    let default = default_options(&server.url());
+    let [limiter, times_out] = [with_long_deadline(default.clone()), default.on_store_error(OnStoreError::Deny)]
+        .map(|options| options.open_str("4/360d").unwrap());
     assert_eq!(limiter.check("ada").await.remaining, 3);
     let earlier_writes = server.number("cmdstat_hset:calls=");
     server.signal("STOP");
@@ -57,8 +56,8 @@ async fn a_connection_that_the_network_has_dropped_is_replaced() {
 #[ignore = "needs redis"]
 async fn only_a_write_shows_that_a_read_only_server_works_again() {
     let (server, (warn, warnings)) = (Server::start("redis-server", &[]), mpsc::channel());
-    let options = options().on_warning(move |text| warn.send(text.ends_with("works again")).unwrap());
-    let limiter = options.open(&policies("1/360d"), "test", &Redis::new(&server.url()).unwrap()).unwrap();
+    let options = options(&server.url()).on_warning(move |text| warn.send(text.ends_with("works again")).unwrap());
+    let limiter = options.open_str("1/360d").unwrap();
     assert!(limiter.check("eve").await.is_allowed());
     server.run("CONFIG SET min-replicas-to-write 1");
     assert!(limiter.check("ada").await.degraded);
@@ -91,8 +90,8 @@ async fn recovery_is_reported_if_no_sentinel_was_reachable_at_the_start() {
     let (server, (warn, warnings)) = (Server::start("redis-server", &[]), mpsc::channel());
     let (sentinel, network) = (Server::start_sentinel("redis-server", &server), Network::start(&server).await);
     let url = network.url().replace("redis:", "redis+sentinel:") + "/main";
-    let options = options().on_warning(move |text| warn.send(text.ends_with("works again")).unwrap());
-    let limiter = options.open(&policies("1000/360d"), "test", &Redis::new(&url).unwrap()).unwrap();
+    let options = options(&url).on_warning(move |text| warn.send(text.ends_with("works again")).unwrap());
+    let limiter = options.open_str("1000/360d").unwrap();
     // The circuit breaker opens, so a probe finds the primary.
     for _ in 0..6 {
         assert!(limiter.check("ada").await.degraded);

@@ -2,3 +2,4 @@
 
 mod catalog;
 mod limiter;
+mod on_tokio;

@@ -66,6 +66,10 @@ def kinds():
     why = "A denied request has the wait in its response: w and Retry-After are the same."
     says = ["429", POLICY, 'ratelimit: "default";a=0;w=31;r=0;t=31', "retry-after: 31"]
     yield case("denied", why, [limit(HUNDRED, denied(30_001, reset=7_000))], says, fault=[98])
+    why = "A blocked client is told that it is blocked, and not that its limit is used up."
+    blocked = [limit(HUNDRED, {**denied(30_001), "blocked": True})]
+    yield case("blocked", why, blocked, says)
+    yield case("blocked-text", why, blocked, says, accept=["text/plain"])
     why = "If the cost is above the remaining permits, the response has both the permits and the wait for enough."
     says = ["429", POLICY, 'ratelimit: "default";a=3;w=31;r=3;t=31', "retry-after: 31"]
     yield case("denied-with-some-left", why, [limit(HUNDRED, {**denied(30_001), "remaining": 3, "cost": 5})], says)

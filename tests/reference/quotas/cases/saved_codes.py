@@ -22,7 +22,7 @@ def cases() -> Iterator[World]:
 
 
 def restored() -> Iterator[World]:
-    why = "A code makes version 3, which has the layout of 2: flags, and a bucket's missing units."
+    why = "A code takes the place of the window's length."
     w, a = start("bytes", why, "5/month from day 31 in UTC-12:00; sliding 5/2s by second; bucket 5 + 1/s")
     policies = f"03 03  {FIXED} {leb128(MONTH + 30 * 2**16 - 48)}  {SLIDING} {leb128(BY_SECOND + 2000)}  {BUCKET} e807"
     a.save(f"{policies}  00")
@@ -30,8 +30,8 @@ def restored() -> Iterator[World]:
     a.save(f"{policies}  01  00 01 61  e907 00  02  01 e807 02  d00f")
     yield w
 
-    w, a = start("no-code", "These strings have no code, so the version stays 1.", "5/day in UTC; sliding 5/week")
-    a.save(f"01 02  {FIXED} {leb128(86_400_000)}  {SLIDING} {leb128(604_800_000)}  00")
+    w, a = start("no-code", "These strings have no code, only a length.", "5/day in UTC; sliding 5/week")
+    a.save(f"03 02  {FIXED} {leb128(86_400_000)}  {SLIDING} {leb128(604_800_000)}  00")
     yield w
 
     w, a = start("month", "A count survives until its period ends, and only in the same calendar.", "5/month")

@@ -85,26 +85,33 @@ def rows() -> Iterator[World]:
 
 
 def saved_limiters() -> Iterator[World]:
-    why = "Version 2 is written only while the use is above the limit of the limiter itself."
+    why = "A view saves the policies of its limiter, also if the use is above their limit."
     w, a = start("bytes-above-the-limit", why, "5/s")
     view = a.view("9/s")
     held = view.check(3, 6, "A 3")
-    view.save("02 01 01 05 e807  01  00 01 61  03 00  06")
+    view.save("03 01 01 05 e807  01  00 01 61  03 00  06")
     view.restore(3, a.model.save(), "1 0")
     a.settle(3, held, 5, -1)
-    a.view("1/s").save("01 01 01 05 e807  01  00 01 61  03  05")
+    a.view("1/s").save("03 01 01 05 e807  01  00 01 61  03 00  05")
     yield w
 
-    why = "Version 2 has a byte of flags, and the missing units of a bucket."
+    why = "A key has a byte of flags, and a bucket its missing units. Versions 1 and 2 restore to the same state."
     w, a = start("bytes-of-a-block", why, "bucket 5 + 1/10ms; sliding 5/s")
     head = "02  02 05 01 0a  03 05 e807  01  00 01 61"
     a.check(0, 2, "A 3")
     a.block(0, 4, "D 4 blocked")
-    a.save(f"02 {head}  04 01  10  01 00 02")
+    a.save(f"03 {head}  04 01  10  01 00 02")
     a.check(4, 1, "A 2")
-    a.save(f"01 {head}  04  18  02 00 02 04 01")
+    a.save(f"03 {head}  04 00  1a  02 00 02 04 01")
     a.charge(4, 9, "A 0")
-    a.save(f"02 {head}  04 00  74  02 00 02 04 0a")
+    a.save(f"03 {head}  04 00  74  02 00 02 04 0a")
+    for version, stored, state in (
+        ("02", "04 01  10  01 00 02", "04 01  10  01 00 02"),
+        ("01", "04  18  02 00 02 04 01", "04 00  1a  02 00 02 04 01"),
+        ("02", "04 00  74  02 00 02 04 0a", "04 00  74  02 00 02 04 0a"),
+    ):
+        a.restore(4, sealed(f"{version} {head}  {stored}"), "1 0")
+        a.save(f"03 {head}  {state}")
     yield w
 
     why = "Debt and blocks are restored. A block also outlasts a change of the policy."

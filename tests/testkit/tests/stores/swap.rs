@@ -9,7 +9,7 @@ use crate::store::{Kind, MINUTE, Store, named, open, open_ready};
 use crate::swap_table::Table;
 use crate::{for_stores, soon, until};
 use ratelimit_any::{CallError, DecidedBy, OpenError, Options, Policy, SwapStore, wall_clock_ms};
-use ratelimit_shared::{self as shared, BackendContext, Counts, SharedOptions, Store as _};
+use ratelimit_shared::{self as shared, BackendContext, Counts, Store as _};
 use ratelimit_testkit::leases::Command;
 use std::sync::atomic::{AtomicI64, AtomicU32, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, RwLock};
@@ -28,21 +28,16 @@ fn runtime() -> Runtime {
 for_stores!(every_lease_vector_holds: swap, lossy_swap);
 fn every_lease_vector_holds(kind: Kind) {
     let (store, runtime) = (Store::start(kind), runtime());
-    let (table, swap_store) = store.swap.as_ref().unwrap();
+    let (_, swap_store) = store.swap.as_ref().unwrap();
     let open = |limits: &str| {
         swap_store.open_backend("jobs", &Policy::parse_stack(limits).unwrap(), BackendContext::default()).unwrap()
-    };
-    let forget_log = || {
-        for value in table.rows.lock().unwrap().values_mut() {
-            value.replace_range(..value.find(':').unwrap_or(value.len()), "00");
-        }
     };
     for mut case in replay::all_cases() {
         // A case has one key.
         for step in case.steps.iter_mut().filter(|step| matches!(step.command, Command::Clear)) {
             step.command = Command::Reset;
         }
-        runtime.block_on(replay::replay(&case, open, forget_log));
+        runtime.block_on(replay::replay(&case, open));
     }
 }
 
@@ -194,9 +189,9 @@ fn a_store_that_wraps_it_keeps_its_features() {
 }
 
 #[test]
-fn the_legacy_limiter_and_plain_counts_use_the_runtime_of_their_caller() {
+fn plain_counts_use_the_runtime_of_their_caller_and_share_the_counters_of_a_handle() {
     let (store, policies) = (Table::default().lossy_store(), Policy::parse_stack("sliding 2/hour").unwrap());
-    let limiter = SharedOptions::new().deadline(MINUTE).open(&policies, "api", &store).unwrap();
+    let limiter = Options::new().name("api").store(Arc::new(store.clone())).deadline(MINUTE).open(&policies).unwrap();
     let counts = store.open("api", &policies).unwrap();
     runtime().block_on(async {
         let first = limiter.check("ada").await;

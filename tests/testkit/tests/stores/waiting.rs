@@ -6,9 +6,11 @@ use crate::subject::{BorrowedKey, policy};
 use crate::swap_table::Table;
 use crate::{for_stores, until};
 use ratelimit_any::{CallError, Cluster, ClusterConfig, OpenError, WaitError};
-use ratelimit_core::driver::{Call, Health, Operation, Reply, Step, Times};
+use ratelimit_core::driver::{
+    Backend, Call, Capabilities, Executor, Health, Operation, Profile, Query, Reply, Sent, Step, Times, Transport,
+};
 use ratelimit_core::{AsKey, DEFAULT_MAX_WAITERS, Decision, KeyRef, ManualClock, Policy};
-use ratelimit_shared::{self as shared, Answer, Applied, Apply, Counts};
+use ratelimit_shared::{self as shared, BackendContext, Counts, OpenedBackend, built_in};
 use ratelimit_testkit::waiting::{Order, Progress, WaitingSubject, WaitingWorld, Waits, drive_waiting};
 use ratelimit_testkit::{Failure, Key, Vectors};
 use std::future::ready;
@@ -19,28 +21,44 @@ use std::time::Duration;
 
 /// A real store whose answers are waited for when they are asked for, because the vectors have no time for a round trip.
 /// A swap store has no `clear`, so it comes with its table.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct AtOnce<T>(T, Option<Table>);
 
-impl<S: shared::Store> shared::Store for AtOnce<S> {
+impl<S: shared::Store + Clone + 'static> shared::Store for AtOnce<S> {
     fn open(&self, name: &str, policies: &[Policy]) -> Result<Arc<dyn Counts>, OpenError> {
-        Ok(Arc::new(Applied(AtOnce(self.0.open(name, policies)?, self.1.clone()))))
+        built_in(self.clone(), name, policies)
+    }
+
+    fn open_backend(&self, name: &str, policies: &[Policy], context: BackendContext) -> OpenedBackend {
+        Ok(Arc::new(AtOnce(self.0.open_backend(name, policies, context)?, self.1.clone())))
     }
 }
 
-impl Apply for AtOnce<Arc<dyn Counts>> {
-    fn apply(&self, operation: Operation<KeyRef<'_>>, times: Times) -> Answer<Reply> {
-        if let (Operation::Clear, Some(table)) = (operation, &self.1) {
+impl Backend for AtOnce<Arc<dyn Backend>> {
+    fn profile(&self) -> Profile {
+        Profile::new(Capabilities::Remote, Transport::Connections)
+    }
+
+    fn describe(&self) -> String {
+        self.0.describe()
+    }
+
+    fn send(&self, query: Query<KeyRef<'_>>, times: Times) -> Sent {
+        if let (Query::Apply(Operation::Clear), Some(table)) = (query, &self.1) {
             table.rows.lock().unwrap().clear();
-            return Box::pin(ready(Ok(Reply::Done)));
+            return Sent::Later(Box::pin(ready(Ok(Reply::Done))));
         }
         // The timeouts of the vectors are not in real time.
         let times = Times { send_until_ms: u64::MAX, ..times };
-        Box::pin(ready(Call::of_task(self.0.apply(operation, times)).wait()))
+        Sent::Later(Box::pin(ready(Call::of_task(self.0.send(query, times).into_task()).wait())))
+    }
+
+    fn executor(&self) -> &dyn Executor {
+        self.0.executor()
     }
 
     fn health(&self, key: Option<KeyRef<'_>>) -> Arc<Health> {
-        self.0.health(key).unwrap()
+        self.0.health(key)
     }
 }
 

@@ -18,7 +18,7 @@ import (
 
 type limit struct {
 	Limit, Name, Fields, Key, Skip, Store, Plan string
-	Limiter, View                               string
+	Limiter, View, Blocked                      string
 	Cost                                        any
 	Enabled                                     *bool
 	OnMissingKey                                string `json:"on_missing_key"`
@@ -42,6 +42,10 @@ var (
 		"function": byUser,
 		"list":     web.All(web.ByHeader("x-key"), byUser),
 		"throws":   web.By(func(*http.Request) string { panic("broken") }),
+
+		"Authorization":       web.ByHeader("Authorization"),
+		"PROXY-AUTHORIZATION": web.ByHeader("PROXY-AUTHORIZATION"),
+		"cookie":              web.ByHeader("cookie"),
 	}
 	refunds = map[string]func(int) bool{
 		"success": func(status int) bool { return status < 400 },
@@ -131,6 +135,8 @@ func answer(w http.ResponseWriter, r *http.Request) {
 	switch r.Header.Get("x-end") {
 	case "throw":
 		panic("broken")
+	case "cors":
+		w.Header().Set("Access-Control-Allow-Methods", "POST")
 	case "late":
 		*r.Context().Value(lateWriterKey{}).(*http.ResponseWriter) = w
 		return
@@ -228,6 +234,9 @@ func main() {
 		var handler http.Handler = http.HandlerFunc(answer)
 		for i := len(route.Limits) - 1; i >= 0; i-- {
 			limiter := route.Limits[i].limiter()
+			if key := route.Limits[i].Blocked; key != "" {
+				must(limiter.Block(key, time.Hour))
+			}
 			handler = must(web.New(limiter, route.Limits[i].options(limiter))).Handler(handler)
 		}
 		http.Handle(route.Path, reporting(recovering(writingLate(timing(handler)))))

@@ -45,6 +45,8 @@ def named_limiter(name: str, given: dict[str, Any]) -> Any:
         limiters[name] = shared(given["limit"], name=name, deadline_ms=DEADLINE_MS, **options)
     elif name not in limiters:
         limiters[name] = Limiter(given["limit"], clock=clock, **options)
+    if key := given.pop("blocked", None):
+        limiters[name].block(key, seconds=3600)
     return limiters[name]
 
 
@@ -54,6 +56,7 @@ def routes(respond: Respond, decorator: Any = None) -> list[tuple[str, list[Rate
         "key": {
             "header": by_header("x-key"),
             "host": by_header("host"),
+            **{name: by_header(name) for name in ("Authorization", "PROXY-AUTHORIZATION", "cookie")},
             "proxy": by_ip(trusted_proxies=1),
             "function": user,
             "list": [by_header("x-key"), user],
@@ -92,7 +95,7 @@ def routes(respond: Respond, decorator: Any = None) -> list[tuple[str, list[Rate
         inner = inner_by_path[route["path"]] = {"guard": guard}
         if decorator and "inner" in route:
             decorate = decorator(RateLimit(route["inner"], name="inner", clock=clock))
-            inner.update(function=decorate(is_right), view=decorate(lambda _: respond("", 200, {})))
+            inner.update(function=decorate(is_right), view=decorate(lambda _: respond("", 204, {})))
     return list(limits_by_path.items())
 
 
@@ -103,7 +106,7 @@ def guard(_: object) -> None:
 
 
 def make_calls(request: Any, header: str) -> Any:
-    """Makes the calls in a header. Returns the 429 of an inner view, unless that is ignored."""
+    """Makes the calls in a header. Returns the denial of an inner view, unless that is ignored."""
     path = getattr(request, "path", None) or request.url.path
     for call in filter(None, request.headers.get(header, "").split(",")):
         match call.split():
@@ -113,7 +116,7 @@ def make_calls(request: Any, header: str) -> Any:
                 with suppress(RateLimited):
                     inner_by_path[path][inner](request)
             case [inner]:
-                if getattr(result := inner_by_path[path][inner](request), "status_code", None) == 429:
+                if getattr(result := inner_by_path[path][inner](request), "status_code", None) in (200, 429):
                     return result
             case [method, index, *cost]:
                 getattr(limits_by_path[path][int(index)], method)(request, *map(int, cost))
@@ -174,6 +177,8 @@ def response_to(request: Any, respond: Respond, stream: Respond) -> Any:
             fail(request)
         case "stream" | "abort":
             return stream(body, status)
+        case "cors":
+            return respond(body, status, {"Access-Control-Allow-Methods": "POST"})
         case "constant":
             return constant_response(respond)
         case "timeout":

@@ -40,6 +40,9 @@ public final class Server extends HttpServlet {
     private static final Map<String, RequestKey> KEYS = Map.of(
             "header", RequestKey.byHeader("x-key"),
             "host", RequestKey.byHeader("host"),
+            "Authorization", RequestKey.byHeader("Authorization"),
+            "PROXY-AUTHORIZATION", RequestKey.byHeader("PROXY-AUTHORIZATION"),
+            "cookie", RequestKey.byHeader("cookie"),
             "proxy", RequestKey.byIp(ClientOptions.behind(1)),
             "function", BY_USER,
             "list", RequestKey.all(RequestKey.byHeader("x-key"), BY_USER),
@@ -98,6 +101,9 @@ public final class Server extends HttpServlet {
         }
         Limiter made =
                 shared == null ? limiter.build() : LIMITERS.computeIfAbsent(shared.getAsString(), name -> limiter.build());
+        if (limit.has("blocked")) {
+            made.block(limit.remove("blocked").getAsString(), Duration.ofHours(1));
+        }
         FilterBuilder filter = RateLimitFilter.builder(made);
         if (limit.remove("plan") != null) {
             filter.view(request -> {
@@ -169,6 +175,9 @@ public final class Server extends HttpServlet {
 
     private static void answer(HttpServletRequest request, HttpServletResponse response) throws IOException {
         response.setStatus(request.getHeader("x-status") == null ? 200 : request.getIntHeader("x-status"));
+        if ("cors".equals(request.getHeader("x-end"))) {
+            response.setHeader("Access-Control-Allow-Methods", "POST");
+        }
         String remaining = RateLimitFilter.decisions(request).stream()
                 .map(decision -> Long.toString(decision.remaining()))
                 .collect(Collectors.joining(","));

@@ -1,6 +1,5 @@
 use super::Report;
-use ratelimit_any::{Handle, Policy};
-use ratelimit_host::OpenOptions;
+use ratelimit_any::{AsKey, Handle, Options, Policy};
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
 use std::fs::{self, Permissions};
@@ -50,8 +49,8 @@ fn a_directory_in_use_is_fit_and_stays_as_it_is() {
 fn a_lock_fails_only_while_its_owner_is_dead_and_the_file_is_in_use() {
     let (directory, (sender, warnings)) = (tempfile::tempdir().unwrap(), mpsc::channel());
     let (url, policies) = (url(directory.path()), Policy::parse_stack("5/360d").unwrap());
-    let options = OpenOptions::new().on_warning(move |text| _ = sender.send(text.to_owned()));
-    let service = options.open(directory.path(), "api", &policies).unwrap();
+    let options = Options::new().on_warning(move |text| _ = sender.send(text.to_owned()));
+    let service = options.folder(directory.path()).name("api").open(&policies).unwrap();
     let path = entries(directory.path()).into_iter().find(|path| path.extension().unwrap() == "limits").unwrap();
     let file = fs::File::options().write(true).open(&path).unwrap();
     Report::of(&url).expect("lock", "ok", "");
@@ -73,7 +72,7 @@ fn a_lock_fails_only_while_its_owner_is_dead_and_the_file_is_in_use() {
     report.expect("lock", "failed", path.file_name().unwrap().to_str().unwrap());
     assert!(fs::read(&path).unwrap() == before);
     let remedy = report.0.last().unwrap()["remedy"].as_str().unwrap();
-    assert!(service.check("ada").degraded);
+    assert!(service.check("ada").wait().degraded);
     let warning = warnings.try_iter().last().unwrap();
     assert!(remedy.starts_with("stop all processes") && warning.contains(remedy), "{warning}");
 
@@ -125,21 +124,22 @@ fn a_directory_that_others_can_write_is_a_warning() {
 #[test]
 fn a_file_near_its_cap_is_a_warning_and_a_full_one_fails() {
     let (directory, policies) = (tempfile::tempdir().unwrap(), Policy::parse_stack("sliding 5/360d").unwrap());
-    let open = |name| OpenOptions::new().max_identities(10).open(directory.path(), name, &policies).unwrap();
+    let open = |name| Options::new().max_identities(10).folder(directory.path()).name(name).open(&policies).unwrap();
     let (service, expired) = (open("api"), open("expired"));
-    (0..10).for_each(|key| assert!(expired.check_at([key], 1_000, 1).unwrap().is_allowed()));
-    (0..8).for_each(|key| assert!(service.allow([key])));
+    (0..10).for_each(|key| assert!(expired.decide([key].as_key(), 1, true, Some(1_000)).wait().unwrap().is_allowed()));
+    (0..8).for_each(|key| assert!(service.check([key]).wait().is_allowed()));
     Report::of(&url(directory.path())).expect("capacity", "ok", "");
-    assert!(service.allow([8]));
+    assert!(service.check([8]).wait().is_allowed());
     Report::of(&url(directory.path())).expect("capacity", "warning", "has 9 of 10 keys");
-    assert!(service.allow([9]) && !service.allow([10]));
+    assert!(service.check([9]).wait().is_allowed() && !service.check([10]).wait().is_allowed());
     Report::of(&url(directory.path())).expect("capacity", "failed", "raise max_identities");
 }
 
 #[test]
 fn a_file_in_use_with_another_time_is_a_warning() {
     let directory = tempfile::tempdir().unwrap();
-    let _service = OpenOptions::new().open(directory.path(), "api", &Policy::parse_stack("5/day").unwrap()).unwrap();
+    let _service =
+        Options::new().folder(directory.path()).name("api").open(&Policy::parse_stack("5/day").unwrap()).unwrap();
     Report::of(&url(directory.path())).expect("clock", "ok", "");
     let path = entries(directory.path()).into_iter().find(|path| path.extension().unwrap() == "limits").unwrap();
     let (file, mut bytes) = (fs::File::options().read(true).write(true).open(path).unwrap(), [0; 8]);

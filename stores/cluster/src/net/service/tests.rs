@@ -1,5 +1,5 @@
-//! Discovery with slow DNS or a shared port. The members use loopback sockets, but the test answers each lookup and
-//! moves the time.
+//! Discovery with slow DNS, a shared port or a process that is too old. The members use loopback sockets, but the test
+//! answers each lookup and moves the time.
 
 use super::{Service, Settings};
 use crate::call::{ClusterCall, Limit, Operation, Reply, StoredKey};
@@ -8,10 +8,11 @@ use crate::joined::Joined;
 use crate::net::fork::NotInherited;
 use crate::net::{Hub, LastGood};
 use crate::node::NodeId;
+use crate::warnings::Warnings;
 use ratelimit_core::{AsKey, ManualClock, Policy};
 use std::cell::RefCell;
-use std::io;
-use std::net::SocketAddr;
+use std::io::{self, Read, Write};
+use std::net::{SocketAddr, TcpStream};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 use tokio::net::TcpListener;
@@ -25,6 +26,9 @@ const OTHER_NAME: &str = "other.invalid:7946";
 /// Real time after which a test fails instead of hanging.
 const GIVE_UP: Duration = Duration::from_secs(60);
 const STEP_MS: u64 = 100;
+/// All that a process of the first release sent to its leader. Its introduction names no feature.
+const FIRST_RELEASE: &[u8] = include_bytes!("../../../tests/fixtures/protocol-1-connection.bin");
+const TOO_OLD: &str = "it is too old to join (an early build of 0.1.0); stop or upgrade it";
 
 /// A lookup in flight. It fails when it is dropped.
 struct Lookup {
@@ -43,10 +47,10 @@ impl Network {
     async fn join(&self, addresses: &[&str]) -> Arc<Service> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let id = NodeId { started_ms: self.clocks.borrow().len() as u64, random: 0 };
-        let hub = Arc::new(Hub::new(id, "test", true, 10, Arc::default()));
+        let hub = Arc::new(Hub::new(id, "default", true, 10, Arc::default()));
         self.clocks.borrow_mut().push(hub.use_manual_clock());
         let settings = Settings {
-            cluster: "test".into(),
+            cluster: "default".into(),
             addresses: addresses.iter().map(ToString::to_string).collect(),
             tls: None,
             insecure: false,
@@ -66,7 +70,7 @@ impl Network {
     }
 
     fn join_on_taken_port(&self, address: SocketAddr) -> Joined {
-        let config = ClusterConfig::new(Vec::<String>::new()).name("test").listen(address.to_string());
+        let config = ClusterConfig::new(Vec::<String>::new()).listen(address.to_string());
         let joined =
             Joined::start(&config, &LastGood::default(), Some(Handle::current()), Arc::default(), None).unwrap();
         self.clocks.borrow_mut().push(joined.service.hub.use_manual_clock());
@@ -231,6 +235,58 @@ async fn a_leader_hands_over_at_once_to_a_newcomer_that_shares_its_port() {
     assert!(!is_allowed(take_limit(&joined.service)).await);
     assert!(leave_at_once(&leader).await);
     assert!(!is_allowed(take_limit(&joined.service)).await);
+}
+
+/// Speaks as the first release until the member closes the connection. Returns what the member has sent.
+async fn play_first_release(mut socket: TcpStream) -> Vec<u8> {
+    socket.write_all(FIRST_RELEASE).unwrap();
+    socket.set_nonblocking(true).unwrap();
+    let mut heard = Vec::new();
+    until(|| !socket.read_to_end(&mut heard).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)).await;
+    heard
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_process_that_is_too_old_gets_no_reply_and_is_logged_once_a_minute() {
+    let (network, warnings) = (Network::default(), Warnings::capture());
+    let member = network.exhausted_leader().await;
+    let line = format!("ratelimit cluster default: refused a connection from 127.0.0.1: {TOO_OLD}");
+    for minute in 1..=2 {
+        for _ in 0..30 {
+            assert_eq!(play_first_release(TcpStream::connect(member.settings.address).unwrap()).await, b"");
+            assert_eq!(warnings.count(&line), minute);
+            network.pass(2_000).await;
+        }
+    }
+    assert_eq!(warnings.count(""), 2, "nothing else is logged");
+    let status = member.status();
+    assert!(status.is_leader && status.connected.is_empty() && status.missing.is_empty(), "{status:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_listed_process_that_is_too_old_stays_missing_and_is_logged_once_a_minute() {
+    let (network, warnings) = (Network::default(), Warnings::capture());
+    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    port.set_nonblocking(true).unwrap();
+    let address = port.local_addr().unwrap().to_string();
+    let member = network.join(&[&address]).await;
+    let line = format!("ratelimit cluster default: no connection with {address}: {TOO_OLD}");
+    for minute in 1..=2 {
+        // A listed address is dialled again within 200 ms.
+        for _ in 0..300 {
+            let mut dialled = None;
+            until(|| {
+                dialled = port.accept().ok();
+                dialled.is_some()
+            })
+            .await;
+            play_first_release(dialled.unwrap().0).await;
+            assert_eq!(warnings.count(&line), minute);
+            network.pass(200).await;
+        }
+    }
+    let status = member.status();
+    assert!(status.is_leader && status.connected.is_empty() && status.missing == [address], "{status:?}");
 }
 
 #[test]

@@ -253,7 +253,7 @@ fn a_burst_in_a_handover_requests_few_keys_at_once_if_each_may_have_thousands_of
         let _ = take(&mut group, 0, &limit, &number.to_string());
     }
     for exited in 2..8_002 {
-        group.nodes[0].peers.get(id(exited)).set_complete(1);
+        group.nodes[0].peers.get(id(exited)).copy.set_complete(1);
     }
     group.inputs.push_back((0, Input::Leave));
     for number in 0..40 {

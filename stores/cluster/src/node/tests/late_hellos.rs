@@ -66,7 +66,7 @@ fn a_hello_from_an_earlier_session_than_the_stored_book_is_ignored() {
     group.step(A, Input::Leave);
     group.step(B, Input::Opened(id(C)));
     let leader = &mut group.nodes[B];
-    assert_eq!((leader.mode, leader.peers.get(id(C)).session), (Mode::Leading, 3));
+    assert_eq!((leader.mode, leader.peers.get(id(C)).copy.session()), (Mode::Leading, 3));
     let outputs: Vec<Output> = late.into_iter().flat_map(|(_, input)| leader.step(input, group.now)).collect();
     assert_eq!(outputs, []);
     assert_eq!(leader.peers.others(), [id(C)], "it still probes the sender");
@@ -116,14 +116,14 @@ fn a_repeated_hello_does_not_end_the_transfer_that_it_began() {
     group.run_until(|group| group.nodes[B].mode == Mode::Leading);
     // A has fetched C's book in the same session, as the other leader of a partition can.
     let session = group.nodes[C].session;
-    group.nodes[A].peers.get(id(C)).set_complete(session);
+    group.nodes[A].peers.get(id(C)).copy.set_complete(session);
     group.slow.push((C, B));
     group.run(usize::MAX);
     let hello = Message { from: session, to: 0, body: Body::ShortHello { leaving: false } };
     group.nodes[B].step(Input::Received(id(C), hello), group.now);
     group.slow.clear();
     group.run(usize::MAX);
-    assert!(!group.nodes[B].peers.get(id(C)).is_partial);
+    assert!(!group.nodes[B].peers.get(id(C)).copy.is_partial());
 }
 
 /// B leads on a ShortYes of C, which has meanwhile gone back to A.

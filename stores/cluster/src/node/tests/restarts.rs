@@ -7,8 +7,8 @@
 use super::network::Network;
 use super::rules::{key, limit};
 use super::search::search;
-use super::warnings::{LEADS_AFTER_LOSS, Warnings};
 use crate::call::{Operation, Reply};
+use crate::warnings::{LEADS_AFTER_LOSS, Warnings};
 use ratelimit_core::Decision;
 
 const LIMIT: u32 = 99;

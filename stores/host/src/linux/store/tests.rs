@@ -81,3 +81,15 @@ fn a_new_call_gives_way_to_one_that_has_waited_long() {
     assert!(pauses());
     assert!(!(0..100).all(|_| pauses()), "calls give way to one that has left");
 }
+
+#[test]
+fn a_refund_reserves_the_most_that_a_record_can_grow() {
+    let largest = Policy::token_bucket(1 << 21, 1, Duration::from_millis(1 << 31));
+    let records = Records::new(&vec![largest; 4]).expect("it is in range");
+    let taken = records.decide(&mut Vec::new(), 0, 1, true).expect("the record is new");
+    // Version 1, the key's time, and four empty buckets.
+    let stored = [1, 0, 0, 0, 0, 0];
+    let mut record = stored.to_vec();
+    assert_eq!(records.refund(&mut record, &taken, 0), Ok(1));
+    assert_eq!(record.len(), stored.len() + super::REFUND_BYTES);
+}

@@ -30,8 +30,8 @@ pub(crate) fn all_cases() -> Vec<LeaseCase> {
     all
 }
 
-/// Runs a case on the key "ada", which it resets first. `forget_log` deletes that key's log, but not its IDs.
-pub(crate) async fn replay<B: AsRef<dyn Backend>>(case: &LeaseCase, open: impl Fn(&str) -> B, forget_log: impl Fn()) {
+/// Runs a case on the key "ada", which it resets first.
+pub(crate) async fn replay<B: AsRef<dyn Backend>>(case: &LeaseCase, open: impl Fn(&str) -> B) {
     let (backend, key) = (open(&wide_policy(case.lease_ms).unwrap().to_string()), "ada".as_key());
     let wide = backend.as_ref();
     assert!(wide.profile().has_lease_ids);
@@ -67,7 +67,6 @@ pub(crate) async fn replay<B: AsRef<dyn Backend>>(case: &LeaseCase, open: impl F
             }
             Command::Reset => drop(run(wide, Query::Apply(Operation::Reset(key))).await),
             Command::Clear => drop(run(wide, Query::Apply(Operation::Clear)).await),
-            Command::ForgetLog => forget_log(),
         }
     }
 }

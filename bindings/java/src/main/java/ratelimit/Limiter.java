@@ -32,6 +32,8 @@ import java.util.concurrent.CompletableFuture;
 public final class Limiter implements AutoCloseable {
     private final List<Policy> policies;
     private final Clock clock;
+    private final boolean capsKeys;
+    private final boolean hasLockout;
     /** This limiter, unless it is a view. */
     private final Limiter original;
 
@@ -49,6 +51,8 @@ public final class Limiter implements AutoCloseable {
     Limiter(LimiterBuilder settings) {
         policies = settings.policies;
         clock = settings.clock;
+        capsKeys = settings.capsKeys();
+        hasLockout = settings.hasLockout;
         original = this;
         open = NativeLimiter.of(settings);
     }
@@ -57,6 +61,8 @@ public final class Limiter implements AutoCloseable {
         this.policies = policies;
         this.original = original;
         clock = original.clock;
+        capsKeys = original.capsKeys;
+        hasLockout = original.hasLockout;
         open = original.open().view(policies);
     }
 
@@ -73,6 +79,36 @@ public final class Limiter implements AutoCloseable {
     /** Returns the limiter's policies. */
     public List<Policy> policies() {
         return policies;
+    }
+
+    /**
+     * Returns whether {@link LimiterBuilder#maxIdentities} applies, as it does in memory, a file and a cluster.
+     *
+     * @hidden public only for the package {@code ratelimit.web}
+     */
+    public boolean capsKeys() {
+        return capsKeys;
+    }
+
+    /**
+     * Returns whether a denied check blocks its key.
+     *
+     * @hidden public only for the package {@code ratelimit.web}
+     */
+    public boolean hasLockout() {
+        return hasLockout;
+    }
+
+    /**
+     * Checks a key as {@link #check(Key, long)} does, but a denial starts no lockout.
+     *
+     * @hidden public only for the package {@code ratelimit.web}
+     */
+    public Decision checkWithoutLockout(Key key, long cost) {
+        if (!hasLockout) {
+            return check(key, cost);
+        }
+        return Wait.uninterruptibly(Wait.startInternal(Wait.forKey(open(), key, cost, Duration.ZERO)));
     }
 
     /**

@@ -163,7 +163,7 @@ class LimiterTest {
 
     @Test
     void limitersWithTheSameFolderShareOneLimit(@TempDir Path folder) {
-        LimiterBuilder builder = Stores.withLongDeadline("sliding 3/day").shared(folder, "login");
+        LimiterBuilder builder = Stores.withLongDeadline("sliding 3/day").store("file://" + folder, "login");
         builder.onStoreError(OnStoreError.DENY);
         Limiter first = builder.build();
         Limiter second = builder.build();
@@ -175,7 +175,7 @@ class LimiterTest {
         assertEquals(List.of(true, true, true, false, false, false), allowed);
         assertEquals(108, assertThrows(RateLimitException.class, first::save).code());
         Path missing = folder.resolve("missing/folder");
-        LimiterBuilder wrong = Limiter.builder("3/day").shared(missing, "login");
+        LimiterBuilder wrong = Limiter.builder("3/day").store("file://" + missing, "login");
         assertEquals(109, assertThrows(RateLimitException.class, wrong::build).code());
     }
 
@@ -184,7 +184,7 @@ class LimiterTest {
         List<String> warnings = new ArrayList<>();
         AtomicReference<Limiter> made = new AtomicReference<>();
         Limiter limiter = Stores.withLongDeadline("sliding 10/day")
-                .shared(folder, "login")
+                .store("file://" + folder, "login")
                 .onStoreError(OnStoreError.LOCAL)
                 // The function can use the limiter.
                 .onWarning(message -> warnings.add(made.get().remaining("ada") + " left: " + message))
@@ -228,7 +228,7 @@ class LimiterTest {
         try {
             await(port);
             LimiterBuilder builder = Stores.withLongDeadline("sliding 3/day");
-            builder.sharedByServer("redis://127.0.0.1:" + port, "login");
+            builder.store("redis://127.0.0.1:" + port, "login");
             Limiter first = builder.build();
             Limiter second = builder.build();
             List<Boolean> allowed = new ArrayList<>();
@@ -239,7 +239,6 @@ class LimiterTest {
             assertEquals(List.of(true, true, true, false, false, false), allowed);
             assertEquals(2, ConsumeTest.afterAWait(() -> first.check("eve")).remaining());
             assertTrue(first.sharesCounters(second) && !first.sharesCounters(new Limiter("sliding 3/day")));
-            assertThrows(RateLimitException.class, () -> builder.shared(folder, "login").build());
         } finally {
             server.destroy();
             server.waitFor();

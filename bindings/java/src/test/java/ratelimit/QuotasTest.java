@@ -26,7 +26,10 @@ class QuotasTest {
 
     @Test
     void plansCostsAndLockoutsHoldInAFolder(@TempDir Path folder) throws Exception {
-        Limiter api = Stores.withLongDeadline("sliding 10/day").shared(folder, "api").lockout(LONG).build();
+        Limiter api = Stores.withLongDeadline("sliding 10/day")
+                .store("file://" + folder, "api")
+                .lockout(LONG)
+                .build();
         Limiter paid = api.withLimits("sliding 100/day");
         List<PermitRequest> requests = List.of(new PermitRequest(calls, "ada"), new PermitRequest(paid, "ada", 60));
         assertEquals(-40, paid.settle("ada", Limiters.consumeAll(requests, LONG).decisions().get(1), 20));

@@ -2,7 +2,7 @@
 
 use super::callers::LIMIT;
 use super::{World, index};
-use crate::book::{Share, SizeBudget};
+use crate::book::Share;
 use crate::call::{Limit, Reply, StoredKey};
 use crate::node::{Body, Message, Mode, Node, NodeId, Outcome, Output, WireDecision};
 use std::collections::BTreeMap;
@@ -71,7 +71,7 @@ impl World {
 /// Returns the permits in a node's copy of a book, with their times. An empty share is as good as none.
 fn permits(node: &Node, owner: NodeId) -> BTreeMap<(Limit, StoredKey), Vec<(u64, u64)>> {
     let mut permits = BTreeMap::new();
-    for (limit, shares) in node.books.of(owner, &mut SizeBudget { bytes: usize::MAX, left_out: 0 }) {
+    for (limit, shares) in node.books.of(owner) {
         for (key, share) in shares {
             permits.insert((limit.clone(), key), entries(&share));
         }

@@ -26,6 +26,10 @@ final class Charge {
     State state;
     /** The status with which the chain behind an inner filter has returned, or 0. The final status can differ. */
     int innerStatus;
+    /** Whether the key is that of the client's preflights. */
+    boolean isPreflight;
+    /** Whether this is a preflight that outer code had not answered as CORS. */
+    boolean awaitsCors;
 
     Charge(RateLimitFilter filter, Limiter view, Key key, Decision decision) {
         this.filter = filter;

@@ -1,6 +1,7 @@
 package ratelimit.web;
 
 import jakarta.servlet.DispatcherType;
+import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -27,6 +28,23 @@ final class Exchange {
 
     private LimitedResponse denial;
     private boolean hasWrittenHeaders;
+    private volatile Proxies proxies;
+
+    /** The key with the proxies that the nearest outer filter has declared, and the peer that this filter saw. */
+    private record Proxies(RequestKey key, String peer) {}
+
+    void declareProxies(RequestKey key, HttpServletRequest request) {
+        proxies = new Proxies(key, request.getRemoteAddr());
+    }
+
+    /**
+     * Returns the key with the declared proxies, or else {@code fallback}. A filter that has changed the peer since,
+     * such as RemoteIpFilter, has already found the client.
+     */
+    RequestKey inheritedKey(HttpServletRequest request, RequestKey fallback) {
+        Proxies declared = proxies;
+        return declared != null && Objects.equals(declared.peer, request.getRemoteAddr()) ? declared.key : fallback;
+    }
 
     /** Records a limit that did not check the request. */
     void add(RateLimitFilter filter) {
@@ -115,6 +133,24 @@ final class Exchange {
         for (Charge charge : closeHeld()) {
             charge.filter.refund(charge, response, holdsMonitor);
         }
+    }
+
+    /** Refunds an answered preflight before its headers are sent, after which the browser sends its request. */
+    void settleAnswered(HttpServletResponse response) {
+        for (Charge charge : closeAnswered(response)) {
+            charge.filter.refund(charge, response, false);
+        }
+    }
+
+    private synchronized List<Charge> closeAnswered(HttpServletResponse response) {
+        List<Charge> answered = new ArrayList<>();
+        for (Charge charge : charges) {
+            if (charge.state == Charge.State.HELD && Preflight.isAnswered(charge, response)) {
+                charge.state = Charge.State.CLOSED;
+                answered.add(charge);
+            }
+        }
+        return answered;
     }
 
     /** Notes that the handler gave no response, so there is no refund. */

@@ -30,6 +30,8 @@ public final class FilterBuilder implements Cloneable {
     OnMissingKey onMissingKey = OnMissingKey.WARN;
     boolean isEnabled = true;
     boolean rollsBack = true;
+    boolean hasOwnKey;
+    boolean hasPlans;
     boolean countsPreflight;
     boolean isDryRun;
     Consumer<String> onWarning;
@@ -55,9 +57,13 @@ public final class FilterBuilder implements Cloneable {
         this.limiter = limiter;
     }
 
-    /** Selects which requests share a counter. The default is the client's IP address, with no trusted proxies. */
+    /**
+     * Selects which requests share a counter. The default is the client's IP address, behind the proxies of the nearest
+     * outer filter that declares any.
+     */
     public FilterBuilder key(RequestKey key) {
         this.key = key;
+        hasOwnKey = true;
         return this;
     }
 
@@ -91,6 +97,7 @@ public final class FilterBuilder implements Cloneable {
      */
     public FilterBuilder view(Function<HttpServletRequest, Limiter> function) {
         view = Objects.requireNonNull(function, "view is null; leave it out to let the limiter itself decide");
+        hasPlans = true;
         return this;
     }
 
@@ -168,14 +175,8 @@ public final class FilterBuilder implements Cloneable {
     }
 
     /**
-     * Limits CORS preflight requests too. By default they always pass and cost nothing.
-     *
-     * <p>A request with Cookie, Authorization or a header that announces a body is not a preflight, and always counts.
-     * Call this if a servlet takes all methods and acts on the URL, on other headers such as an API key, or on an
-     * HTTP/2 body without a Content-Type. HTTP/2 can send a body that no header announces, and the filter takes such a
-     * request for a preflight.
-     *
-     * <p>An empty header is treated as absent, and every line of a repeated header is checked.
+     * Makes CORS preflights count like other requests. By default they have a counter of their own, and are free if
+     * they have no key or one of your functions throws: see "Preflights" in the manual (docs/reference/http.md).
      */
     public FilterBuilder countPreflight() {
         countsPreflight = true;

@@ -38,6 +38,7 @@ final class HeadersResponse extends HttpServletResponseWrapper {
     @Override
     public void flushBuffer() throws IOException {
         writeHeaders();
+        exchange.settleAnswered(original);
         super.flushBuffer();
     }
 

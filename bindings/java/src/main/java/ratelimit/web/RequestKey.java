@@ -2,9 +2,13 @@ package ratelimit.web;
 
 import jakarta.servlet.http.HttpServletRequest;
 import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
 import java.util.ArrayList;
-import java.util.Collections;
+import java.util.Enumeration;
+import java.util.HexFormat;
 import java.util.List;
+import java.util.Locale;
 import java.util.Objects;
 import java.util.function.Function;
 import ratelimit.ClientOptions;
@@ -17,6 +21,8 @@ public abstract class RequestKey {
     private static final String SEE_PROXIES = "; see \"Proxies\" in the manual (docs/guides/proxies.md)";
     /** Headers that some proxies set in place of the configured one. */
     private static final List<String> OTHER_FORWARDING_HEADERS = List.of("x-real-ip", "forwarded");
+    /** Headers whose values must not reach the store. */
+    private static final List<String> CREDENTIALS = List.of("authorization", "proxy-authorization", "cookie");
 
     private RequestKey() {}
 
@@ -29,10 +35,26 @@ public abstract class RequestKey {
         return found == null ? null : Key.of(found);
     }
 
+    /** Returns the parts of the key: one, unless it comes from {@link #all}. Null if the request has no key. */
+    List<byte[]> parts(HttpServletRequest request, RateLimitFilter filter) {
+        byte[] found = find(request, filter);
+        return found == null ? null : List.of(found);
+    }
+
+    /** Returns the key for the limiter that has these {@link #parts}. */
+    Key join(List<byte[]> parts) {
+        return Key.of(parts.get(0));
+    }
+
+    /** Returns the key of inner filters that have none; null unless this one declares proxies. */
+    RequestKey forInnerFilters() {
+        return null;
+    }
+
     /**
      * Keys requests by the client's IP address: the whole of an IPv4 address, or the network of an IPv6 address.
      * Without trusted proxies, that is the remote address of the connection. "Proxies" in the manual
-     * (docs/guides/proxies.md) has each platform's setting.
+     * (docs/guides/proxies.md) has each platform's setting. Inner filters without a key use the same proxies.
      *
      * @throws ratelimit.RateLimitException if an option is invalid
      */
@@ -58,6 +80,18 @@ public abstract class RequestKey {
                 }
                 return bytes(client.key());
             }
+
+            @Override
+            RequestKey forInnerFilters() {
+                if (options.trustedHops() == 0 && options.trustedNetworks().isEmpty()) {
+                    return null;
+                }
+                return byIp(new ClientOptions(
+                        options.trustedHops(),
+                        options.trustedNetworks(),
+                        options.forwardingField(),
+                        ClientOptions.DEFAULT.ipv6Prefix()));
+            }
         };
     }
 
@@ -75,29 +109,38 @@ public abstract class RequestKey {
 
     /**
      * Keys requests by the first non-empty value of a header, trimmed of spaces. If there is none, the request has no
-     * key.
+     * key. For Authorization, Proxy-Authorization and Cookie, the key is its SHA-256 in lower-case hexadecimal.
      *
      * <p>Use only values that you have verified: a client that can choose its key can bypass the limit. Repeating the
      * header does not earn a new limit, provided that your authentication reads that same value.
      */
     public static RequestKey byHeader(String name) {
         Objects.requireNonNull(name, "name is null, must be the name of a header");
+        boolean isCredential = CREDENTIALS.contains(name.toLowerCase(Locale.ROOT));
         return new RequestKey() {
             @Override
             byte[] find(HttpServletRequest request, RateLimitFilter filter) {
                 byte[] key = LimitedResponse.headerKey(lines(request, name));
                 if (key.length > 0) {
-                    return key;
+                    return isCredential ? digest(key) : key;
                 }
                 if (name.equalsIgnoreCase("host")) {
                     // HTTP/2 has the host outside the headers. The key is what HTTP/1 would have sent.
                     int port = request.getServerPort();
                     return bytes(request.getServerName() + (port == (request.isSecure() ? 443 : 80) ? "" : ":" + port));
                 }
-                filter.warnOfMissingKey("without the header " + name);
+                filter.warnOfMissingKey(request, "without the header " + name);
                 return null;
             }
         };
+    }
+
+    private static byte[] digest(byte[] credential) {
+        try {
+            return bytes(HexFormat.of().formatHex(MessageDigest.getInstance("SHA-256").digest(credential)));
+        } catch (NoSuchAlgorithmException impossible) {
+            throw new AssertionError("every Java platform has SHA-256", impossible);
+        }
     }
 
     /** Keys requests by the result of a function. If that is null, the request has no key. */
@@ -108,7 +151,7 @@ public abstract class RequestKey {
             byte[] find(HttpServletRequest request, RateLimitFilter filter) {
                 String key = function.apply(request);
                 if (key == null) {
-                    filter.warnOfMissingKey("for which the key function returns null");
+                    filter.warnOfMissingKey(request, "for which the key function returns null");
                     return null;
                 }
                 return Key.of(key).bytes();
@@ -128,6 +171,17 @@ public abstract class RequestKey {
 
             @Override
             Key key(HttpServletRequest request, RateLimitFilter filter) {
+                List<byte[]> parts = parts(request, filter);
+                return parts == null ? null : join(parts);
+            }
+
+            @Override
+            Key join(List<byte[]> parts) {
+                return Key.parts(parts);
+            }
+
+            @Override
+            List<byte[]> parts(HttpServletRequest request, RateLimitFilter filter) {
                 List<byte[]> parts = new ArrayList<>();
                 for (RequestKey key : list) {
                     byte[] part = key.find(request, filter);
@@ -136,16 +190,19 @@ public abstract class RequestKey {
                     }
                     parts.add(part);
                 }
-                return Key.parts(parts);
+                return parts;
             }
         };
     }
 
     /** Returns the values of a header as they were received. Servlets convert each byte to a character. */
     static List<byte[]> lines(HttpServletRequest request, String header) {
-        return Collections.list(request.getHeaders(header)).stream()
-                .map(RequestKey::bytes)
-                .toList();
+        List<byte[]> lines = new ArrayList<>();
+        Enumeration<String> values = request.getHeaders(header);
+        while (values.hasMoreElements()) {
+            lines.add(bytes(values.nextElement()));
+        }
+        return lines;
     }
 
     private static byte[] bytes(String text) {

@@ -1,0 +1,15 @@
+"""The names and descriptions of the metrics, which all exporters share."""
+
+DECISIONS = "ratelimit_decisions"
+DECISIONS_SAYS = "Decisions since the limiter was made, by kind."
+DEGRADED = "ratelimit_degraded_decisions"
+DEGRADED_SAYS = "Decisions that were made without the store, by reason: it was busy or had failed."
+REASONS = ("busy", "failed")
+IDENTITIES = "ratelimit_identities"
+IDENTITIES_SAYS = "Keys that the limiter holds."
+MAX_IDENTITIES = "ratelimit_max_identities"
+MAX_IDENTITIES_SAYS = "Keys that the limiter may hold. When it is full, new keys are saturated."
+CLUSTER_MEMBERS = "ratelimit_cluster_members"
+CLUSTER_MEMBERS_SAYS = "Other members of the limiter's cluster, by state: connected or missing."
+CLUSTER_ROLE = "ratelimit_cluster_role"
+CLUSTER_ROLE_SAYS = "1 for this process's role in the cluster: leader or follower. Both are 0 without a leader."
