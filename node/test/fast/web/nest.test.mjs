@@ -187,6 +187,13 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
     controllers: [controller({ a: [], b: [RateLimit(ONE)], c: [RateLimit(ONE, { key })], d: [SkipRateLimit()] })],
   }, { "a?user=ada": [200], a: [403, 429], b: [403, 429], "c?user=ada": [200, 429], "c?user=bob": [200], c: [403, 403, 429], d: [403] });
 
+  for (const options of [{ dryRun: true }, { enabled: false }, { methods: ["POST"] }]) {
+    each(`the module counts what the root's guard rejects, beside a limit by user with ${Object.keys(options)}`, {
+      imports: [RateLimitModule.forRoot(TWO)], providers: inRoot(logIn),
+      controllers: [controller({ a: [RateLimit("9/day", { key, ...options })] })],
+    }, { "a?user=ada": [200], a: [403, 403, 429] });
+  }
+
   each("a second module's limit by address also counts what the root's guard rejects, once", {
     imports: [RateLimitModule.forRoot("9/day", { name: "first" }), RateLimitModule.forRoot(TWO)], providers: inRoot(logIn),
     controllers: [controller({ a: [], b: [RateLimit(ONE)] })],
