@@ -25,6 +25,9 @@ export function claimNames({ named }: Limits, container: ModulesContainer): null
   return null;
 }
 
+/** The providers that have passed. Nest creates a `PlacementCheck` for each module that has a limit. */
+const checked = new WeakSet<Type>();
+
 /**
  * Stops an application whose `@RateLimit` is on a resolver, a gateway or another provider, where it limits nothing.
  *
@@ -33,13 +36,19 @@ export function claimNames({ named }: Limits, container: ModulesContainer): null
 export class PlacementCheck {
   constructor(container: ModulesContainer) {
     for (const type of classesOf(container, "providers")) {
-      // A controller can be a provider too, and in a unit test nothing else.
-      if (reflector.get(CONTROLLER_WATERMARK, type) || rulesOf(type).length === 0) continue;
-      misuse("limit", `${type.name} is not a controller, so @RateLimit cannot limit it. Use a Limiter in its handlers`);
+      if (!checked.has(type)) checkProvider(type);
     }
   }
 
   catch(): void {}
+}
+
+function checkProvider(type: Type): void {
+  // A controller can be a provider too, and in a unit test nothing else.
+  if (!reflector.get(CONTROLLER_WATERMARK, type) && rulesOf(type).length > 0) {
+    misuse("limit", `${type.name} is not a controller, so @RateLimit cannot limit it. Use a Limiter in its handlers`);
+  }
+  checked.add(type);
 }
 
 // Applied by hand, because this file is compiled without decorator support.

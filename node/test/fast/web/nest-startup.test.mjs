@@ -39,6 +39,23 @@ test("a unit test may list a controller only as a provider", async () => {
   await assert.doesNotReject(start({ providers: [declare([Controller()], [Get(), limit()])] }));
 });
 
+test("a provider is searched once, however many modules have limits", async () => {
+  async function searchesWith(modules) {
+    let searches = 0;
+    const provider = declare([Injectable()], []);
+    const getMetadata = Reflect.getMetadata;
+    const { mock } = test.mock.method(Reflect, "getMetadata", (key, target, ...rest) => {
+      if (target === provider.prototype.logIn) searches += 1;
+      return getMetadata(key, target, ...rest);
+    });
+    const limited = () => Module({ controllers: [declare([Controller()], [Get(), limit()])] });
+    const imports = Array.from({ length: modules }, () => Reflect.decorate([limited()], class {}));
+    await start({ imports, providers: [provider] }).finally(() => mock.restore());
+    return searches;
+  }
+  assert.equal(await searchesWith(5), await searchesWith(1));
+});
+
 test("controllers of one class name are numbered in their order, whichever gets the first request", async (context) => {
   const app = await start({
     imports: [RateLimitModule.forRoot("9/minute", { name: "site", store: "memory://" })],
