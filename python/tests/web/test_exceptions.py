@@ -1,9 +1,11 @@
 """An exception that leaves the ASGI or WSGI middleware: what is refunded, and what the client gets."""
 
+from contextlib import suppress
 from typing import Any
 
 import pytest
 from fastapi import FastAPI, Response
+from fastapi.middleware.cors import CORSMiddleware
 from interfaces import INTERFACES, Broken, Request, call
 from litestar import Litestar, get
 from litestar.exceptions import NotAuthorizedException
@@ -40,6 +42,71 @@ def test_a_raised_401_is_no_500() -> None:
     limit = RateLimit(THREE, refund_if=range(500, 600))
     app = Litestar([page], middleware=[limit.asgi, authentication], logging_config=None)
     assert [call(app).status for _ in range(4)] == [401, 401, 401, 429]
+
+
+class WrongPasswordError(Exception):
+    pass
+
+
+def unauthorized(*_: Any) -> Response:
+    return Response(status_code=401)
+
+
+async def catching(request: Any, call_next: Any) -> Any:
+    try:
+        return await call_next(request)
+    except WrongPasswordError:
+        return unauthorized()
+
+
+class Catching:
+    def __init__(self, app: Any) -> None:
+        self.app = app
+
+    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        try:
+            await self.app(scope, receive, send)
+        except WrongPasswordError:
+            await unauthorized()(scope, receive, send)
+
+
+@pytest.mark.parametrize(
+    ("add_outside", "statuses"),
+    [
+        (lambda app: app.add_exception_handler(Exception, unauthorized), [401, 401, 401, 429]),
+        (lambda app: app.add_exception_handler(500, unauthorized), [401, 401, 401, 429]),
+        (lambda app: app.middleware("http")(catching), [401, 401, 401, 429]),
+        (lambda app: app.add_middleware(Catching), [401, 401, 401, 429]),
+        (lambda app: app.add_middleware(CORSMiddleware), [500] * 4),
+    ],
+)
+def test_it_is_no_500_if_outer_code_can_make_it_a_401(add_outside: Any, statuses: list[int]) -> None:
+    app = FastAPI()
+    app.add_middleware(RateLimit(THREE, refund_if=range(500, 600)).asgi)
+    add_outside(app)
+
+    @app.get("/")
+    async def log_in() -> None:
+        raise WrongPasswordError
+
+    async def server(scope: Any, receive: Any, send: Any) -> None:
+        with suppress(WrongPasswordError):
+            await app(scope, receive, send)
+
+    assert [call(server).status for _ in statuses] == statuses
+
+
+def test_a_limit_around_the_application_sees_the_500_of_its_handler() -> None:
+    app, limit = FastAPI(), RateLimit(THREE, refund_if=range(500, 600))
+    app.add_exception_handler(Exception, lambda *_: Response(status_code=500))
+
+    @app.get("/")
+    async def chat() -> None:
+        raise Broken
+
+    with pytest.raises(Broken):
+        call(limit.asgi(app))
+    assert limit.limiter.remaining("192.0.2.1") == 3
 
 
 def guarded() -> FastAPI:
