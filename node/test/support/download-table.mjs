@@ -50,6 +50,8 @@ const upstream = createServer(async (request, response) => {
   response.writeHead(status).write(FILE);
   if (!isEndless) response.end();
 });
+// Collections delay timers, so the server could close an idle connection just as the next table reuses it.
+upstream.keepAliveTimeout = 0;
 await once(upstream.listen({ port: 0, host: "127.0.0.1", backlog: 4096 }), "listening");
 after(() => upstream.close().closeAllConnections());
 
