@@ -119,11 +119,11 @@ def only_counts(limiter: AnyLimiter | Concurrency) -> bool:
     return isinstance(limiter, SharedLimiter) and limiter.only_counts
 
 
-async def query(limiter: AnyLimiter, method: str, can_wait: bool, *arguments: object) -> Any:
+async def query(limiter: AnyLimiter, method: str, can_wait: bool, *arguments: object, **options: object) -> Any:
     """Calls a limiter's method, in its async form if a store could block the event loop."""
     if can_wait and isinstance(limiter, SharedLimiter):
-        return await getattr(limiter, f"a{method}")(*arguments)
-    return getattr(limiter, method)(*arguments)
+        return await getattr(limiter, f"a{method}")(*arguments, **options)
+    return getattr(limiter, method)(*arguments, **options)
 
 
 def caps_keys(limiter: AnyLimiter) -> bool:

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from ..._concurrency import Concurrency
 from ..._limiter import Limiter
 from ..._ratelimit import Decision
-from ..._shared import SharedLimiter
 from .._charges import Charge, Entry
 from .._function import Callback
 from .._limiters import AnyLimiter, only_counts, query
@@ -86,12 +85,12 @@ async def check(
 
 async def check_without_lockout(limiter: AnyLimiter, key: Any, cost: int, can_wait: bool) -> Decision:
     """A lockout would let one burst stop a browser for long. `consume` with a timeout of 0 starts none."""
-    if not limiter._lockout_ms:
-        decision: Decision = await query(limiter, "check", can_wait, key, cost)
-        return decision
-    if can_wait and isinstance(limiter, SharedLimiter):
-        return await limiter.aconsume(key, cost, timeout=0)
-    return limiter.consume(key, cost, timeout=0)
+    decision: Decision
+    if limiter._lockout_ms:
+        decision = await query(limiter, "consume", can_wait, key, cost, timeout=0)
+    else:
+        decision = await query(limiter, "check", can_wait, key, cost)
+    return decision
 
 
 async def ban_of(limiter: "AnyLimit", key: Any, can_wait: bool) -> Decision | None:
