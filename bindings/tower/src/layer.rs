@@ -78,7 +78,8 @@ impl RateLimitLayer {
     /// Creates a layer backed by the store at a URL, such as `memory://`, `file:///run/app/limits` or
     /// `redis://cache:6379`. Layers with the same policy string, name and URL share counters. Clients see the name.
     ///
-    /// It fails open when the store is down. For the local fallback, use [`from_handle`](Self::from_handle).
+    /// While the store is down, each process enforces the limit by itself. For other options, use
+    /// [`from_handle`](Self::from_handle).
     ///
     /// # Errors
     /// If the policy string, the name or the URL is invalid, or the store's Cargo feature is disabled.

@@ -2,7 +2,7 @@
 //!
 //! Run it in two terminals: `cargo run --package ratelimit-any --example reports -- redis://127.0.0.1:6379 ada`
 
-use ratelimit_any::{OnStoreError, Options};
+use ratelimit_any::Options;
 use std::error::Error;
 
 #[allow(clippy::print_stdout, reason = "the program shows what it decides")]
@@ -11,8 +11,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let (Some(url), Some(user)) = (arguments.next(), arguments.next()) else {
         return Err("write the URL of the server and the name of a user".into());
     };
-    // Failing open would remove the limit, so use the local fallback while the server is down.
-    let options = Options::new().name("reports").address(&url).on_store_error(OnStoreError::Local);
+    let options = Options::new().name("reports").address(&url);
     let limiter = options.open_str("3/minute; sliding 20/day")?;
     for attempt in 1..=5 {
         let decision = limiter.check(&user).wait();

@@ -47,7 +47,7 @@ fn a_handle_is_opened_by_an_address() -> Result<(), Box<dyn std::error::Error>> 
 fn names_in_strings_stay() -> Result<(), OpenError> {
     assert_eq!(DecidedBy::ALL, [DecidedBy::Store, DecidedBy::Local, DecidedBy::Nobody]);
     assert_eq!(DecidedBy::ALL.map(DecidedBy::as_str), ["store", "local", "nobody"]);
-    assert_eq!(OnStoreError::default(), "allow".parse()?);
+    assert_eq!(OnStoreError::default(), "local".parse()?);
     Options::new().set("name", "api")?.set("store", "memory://")?.set("on_store_error", "local")?;
     Options::new().set("deadline_ms", "9")?.set("refusal_memory_ms", "9")?.set("max_identities", "9")?;
     Ok(())
