@@ -73,8 +73,10 @@ impl Health {
     }
 
     /// Detects a freeze by the late timer of the background probe. Without `std` there is no such probe.
+    ///
+    /// The timer is checked even if the server has replied since: while a probe runs, nothing else detects a freeze.
     pub(super) fn detect_freeze_by_timer(&self, seen: &mut Observations, now_ms: u64) {
-        if cfg!(feature = "std") && self.is_troubled() && seen.staleness.check_timer(now_ms) {
+        if cfg!(feature = "std") && seen.staleness.check_timer(now_ms) && self.is_troubled() {
             self.thaws.store(self.thaws() + 1, Ordering::Relaxed);
         }
     }

@@ -111,3 +111,14 @@ fn a_reply_that_a_thaw_brings_does_not_make_its_failures_fresh() {
     world.lose_connections(5);
     time_out(&world);
 }
+
+#[test]
+fn a_probe_that_outlives_its_outage_still_detects_a_freeze() {
+    let world = after_a_timeout();
+    // An older request gets its reply while the probe waits for its own.
+    world.server.health.answered(1_000, true);
+    world.advance(60_000);
+    world.run_tasks();
+    world.lose_connections(5);
+    time_out(&world);
+}
