@@ -78,8 +78,8 @@ class Limiter(_ratelimit.Limiter, Handle):
         path: The directory of a file store, which processes on one Linux machine share. It requires `name`. Prefer
             `shared` with a `file://` URL.
         deadline_ms: With `path`, how long a call waits for the store, in milliseconds. Defaults to 1,000.
-        on_store_error: With `path`, what checks do during a store failure: `"allow"` (fail open, the default), `"deny"`
-            (fail closed) or `"local"` (in-memory fallback).
+        on_store_error: With `path`, what checks do during a store failure: `"local"` (in-memory fallback, the default),
+            `"allow"` (fail open) or `"deny"` (fail closed).
         lockout_ms: How long a denied check blocks its key, in milliseconds. `peek` and waiting calls never start a
             lockout. Defaults to no lockout.
 

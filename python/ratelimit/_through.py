@@ -69,7 +69,7 @@ class RedisThrough(ClientStore):
             if iscoroutine(pending):
                 pending.close()
             command.fail(CANCELLED)
-            # A programming error. Treated as a store failure, it would fail open on every call.
+            # A programming error. Treated as a store failure, it would keep every call from the store.
             raise TypeError(NEEDS_AWAIT.format(self._description))
 
     def _call(self, command: _Command) -> Awaitable[object] | None:

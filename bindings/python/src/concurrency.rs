@@ -64,7 +64,7 @@ impl Places {
     fn wide(&self, py: Python<'_>) -> Handle {
         let (handle, warner) = (self.jobs.handle().clone(), Arc::clone(&self.warner));
         let portable = Err("it is a concurrency limit");
-        let opened = Opened { handle, warner, portable, lockout_ms: None, fails_open: false, has_clock: true };
+        let opened = Opened { handle, warner, portable, lockout_ms: None, has_clock: true };
         Handle::of(py, Opening::now(opened))
     }
 

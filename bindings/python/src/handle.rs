@@ -16,7 +16,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PySuper, PyTuple};
 use pyo3::{PyTraverseError, PyVisit, intern};
 use ratelimit_any::MAX_CACHED_POLICY_BYTES;
-use ratelimit_core::driver::{Operation, Reply};
+use ratelimit_core::driver::{OnFailure, Operation, Reply};
 use ratelimit_core::{Field, KeyRef, Usage};
 use std::borrow::Cow;
 use std::convert::identity;
@@ -313,10 +313,14 @@ impl Handle {
         Ok(self.opening.get()?.lockout_ms)
     }
 
-    /// Whether checks fail open during a store failure.
+    /// The `on_store_error` that is in effect, or None if no other process can share the counters.
     #[getter]
-    fn _fails_open(&self) -> PyResult<bool> {
-        Ok(self.opening.get()?.fails_open)
+    fn _on_store_error(&self) -> PyResult<Option<&'static str>> {
+        Ok(self.handle()?.on_failure().map(|rule| match rule {
+            OnFailure::Allow => "allow",
+            OnFailure::Deny => "deny",
+            OnFailure::Local => "local",
+        }))
     }
 
     /// Whether other processes can share the counters.

@@ -33,7 +33,7 @@ impl Limiter {
     #[pyo3(
         signature = (*args, **options),
         text_signature = "(policies, /, *, max_identities=100000, max_waiters=10000, clock=None, name=None, \
-            path=None, deadline_ms=1000, on_store_error='allow', lockout_ms=None)"
+            path=None, deadline_ms=1000, on_store_error='local', lockout_ms=None)"
     )]
     fn new(
         class: &Bound<'_, PyType>,

@@ -17,7 +17,6 @@ pub(crate) struct Opened {
     /// The options that reopen this limiter in another process, or the reason why it cannot be pickled.
     pub(crate) portable: Result<Py<PyDict>, &'static str>,
     pub(crate) lockout_ms: Option<u64>,
-    pub(crate) fails_open: bool,
     pub(crate) has_clock: bool,
 }
 
@@ -28,10 +27,9 @@ impl Opened {
         let portable = handle.why_not_portable().map_or_else(|| Ok(options.clone().unbind()), Err);
         let lockout_ms = options.get_item("lockout_ms")?.map(|ms| ms.extract()).transpose()?;
         let is_shared = handle.is_shared();
-        let fails_open = is_shared && options.get_item("on_store_error")?.map_or(Ok(true), |it| it.eq("allow"))?;
         let has_clock = options.contains(intern!(options.py(), "clock"))?;
         testing::register(&handle, has_clock);
-        Ok(Opened { warner: Arc::new(ForkWarner::new(is_shared)), handle, portable, lockout_ms, fails_open, has_clock })
+        Ok(Opened { warner: Arc::new(ForkWarner::new(is_shared)), handle, portable, lockout_ms, has_clock })
     }
 
     /// Returns a copy that uses another handle to the same counters.

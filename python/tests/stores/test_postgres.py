@@ -29,6 +29,8 @@ def running(*settings, **options):
 
 
 def limiter(url, limit=LIMIT, name=None, **options):
+    # Only under "allow" does a decision show whether the store has failed or is busy.
+    options.setdefault("on_store_error", "allow")
     return ratelimit.shared(limit, name=name or uuid.uuid4().hex, store=url, **options)
 
 

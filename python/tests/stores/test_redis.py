@@ -145,7 +145,7 @@ def test_an_evicting_server_is_reported_once(redis: Redis, client: Client, caplo
 @pytest.mark.usefixtures("redis")
 def test_a_server_that_denies_time_to_scripts_is_a_failed_store() -> None:
     with redis_server.running("--user", "default", "on", "nopass", "~*", "+@all", "-time") as server:
-        limiter = ratelimit.shared("sliding 5/day", name="timeless", store=server.url)
+        limiter = ratelimit.shared("sliding 5/day", name="timeless", store=server.url, on_store_error="allow")
         decisions = [limiter.check("ada") for _ in range(7)]
     assert [(decision.allowed, decision.degraded) for decision in decisions] == [(True, True)] * 7
 

@@ -172,7 +172,7 @@ def test_a_silent_shard_that_fills_the_slots_does_not_make_other_keys_fail_open(
         return client.execute_command(*args)
 
     async def run() -> None:
-        limiter = shared(LIMIT, name="shards", store=redis_through(send))
+        limiter = shared(LIMIT, name="shards", store=redis_through(send), on_store_error="allow")
         await limiter.acheck("ada")
         hanging = [asyncio.ensure_future(limiter.acheck(f"silent-{number}")) for number in range(16)]
         await asyncio.sleep(0)
@@ -188,7 +188,7 @@ def test_failures_are_counted_and_logged(caplog: pytest.LogCaptureFixture) -> No
     with socket.socket() as reserved:
         reserved.bind(("127.0.0.1", 0))
         dead = Client.from_url(f"redis://127.0.0.1:{reserved.getsockname()[1]}")
-        limiter = through(dead.execute_command, on_store_error="local")
+        limiter = through(dead.execute_command)
         assert ([limiter.allow("ada") for _ in range(7)], limiter.stats().failed) == ([True] * 5 + [False] * 2, 7)
         with pytest.raises(ConnectionError, match=r"through your client.*refused"):
             asyncio.run(limiter.aready(0))
@@ -207,7 +207,7 @@ def test_failures_are_counted_and_logged(caplog: pytest.LogCaptureFixture) -> No
     ],
 )
 def test_only_a_full_server_gets_the_local_fallback(client: Client, reply: str, allowed: int) -> None:
-    limiter = through(lambda *_: client.eval("return redis.error_reply(ARGV[1])", 0, reply))
+    limiter = through(lambda *_: client.eval("return redis.error_reply(ARGV[1])", 0, reply), on_store_error="allow")
     assert sum(limiter.allow("ada") for _ in range(7)) == allowed
 
 

@@ -63,7 +63,7 @@ def test_a_limiter_in_memory_has_the_awaited_methods() -> None:
 
 @pytest.mark.burst
 def test_a_burst_adds_at_most_one_limit(store: str) -> None:
-    limiter = shared("sliding 100/day", name="burst", store=store)
+    limiter = shared("sliding 100/day", name="burst", store=store, on_store_error="allow")
 
     async def run() -> Any:
         return await asyncio.gather(*(limiter.acheck("ada") for _ in range(20_000)))
@@ -94,14 +94,21 @@ def test_an_integer_is_the_key_of_its_digits() -> None:
             limiter.check(wrong)
 
 
+def test_an_outage_denies_no_new_client(dead: str, caplog: pytest.LogCaptureFixture) -> None:
+    limiter = shared("sliding 1/day", name="clients", store=dead)
+    assert all(limiter.allow(client) for client in range(101_000))
+    assert not limiter.allow(100_999)
+    assert caplog.text.count("has a local fallback that is full") == 1
+
+
 def test_the_operator_sees_a_failed_store(dead: str, caplog: pytest.LogCaptureFixture) -> None:
     limiter = shared(LIMIT, name="login", store=dead)
     with pytest.raises(ConnectionError, match=r'limit "login" \(redis://127.0.0.1:\d+.*\) is not ready: .*refused'):
         limiter.ready(timeout=0)
     [decision, *_] = limiter.check_many(["ada"] * 7)
-    assert pickle.loads(pickle.dumps(decision)).decided_by == "nobody"
-    assert (limiter.stats(), limiter.stats().busy, limiter.stats().failed) == ((7, 0, 0, 0), 0, 7)
-    assert "so calls are allowed" in caplog.text
+    assert pickle.loads(pickle.dumps(decision)).decided_by == "local"
+    assert (limiter.stats(), limiter.stats().busy, limiter.stats().failed) == ((3, 4, 0, 0), 0, 7)
+    assert "so this process counts alone" in caplog.text
     assert "hunter2" not in caplog.text
 
     limiters = {"login": limiter, "near": shared(LIMIT, name="near", store="memory://"), "plain": Limiter(LIMIT)}

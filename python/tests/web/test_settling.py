@@ -222,7 +222,7 @@ def test_a_denial_shows_the_outer_limits_as_rolled_back(interface: str) -> None:
     limits = [
         RateLimit("100/minute", name="quota", cost=50, clock=ManualClock(), fields="legacy"),
         RateLimit("9/day", name="counting", store=lambda *_: 1),
-        RateLimit("9/day", name="down", store=f"redis://127.0.0.1:{free_port()}"),
+        RateLimit("9/day", name="down", store=f"redis://127.0.0.1:{free_port()}", on_store_error="allow"),
         RateLimit("0/day", name="inner"),
     ]
     headers = dict(INTERFACES[interface](limits, Sent()).headers)

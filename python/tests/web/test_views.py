@@ -64,9 +64,21 @@ def test_a_lockout_is_never_ignored_in_silence(caplog: pytest.LogCaptureFixture)
     assert "ignored_option: lockout_ms" in caplog.text
 
 
-@pytest.mark.parametrize("own", ["local", "allow"])
-def test_on_store_error_is_never_ignored_in_silence(own: Any, caplog: pytest.LogCaptureFixture) -> None:
+@pytest.mark.parametrize(
+    ("outer", "own", "effect"),
+    [
+        ("deny", "allow", "fails open"),
+        ("deny", "local", "uses the local fallback"),
+        ("deny", "deny", None),
+        ("local", None, "fails open"),
+        ("local", "local", None),
+    ],
+)
+def test_on_store_error_is_never_ignored_in_silence(outer: str, own: Any, effect: str | None, caplog: Any) -> None:
     api = shared("1/day", name="api", store=lambda *_: 1, on_store_error=own)
-    options: Any = {"name": "api", "store": "memory://", "on_store_error": "deny"}
+    options: Any = {"name": "api", "store": "memory://", "on_store_error": outer}
     client_of(RateLimit(lambda _: api.with_limits("2/day"), key=ada, **options)).get()
-    assert ("ignored_option: on_store_error" in caplog.text) == (own == "allow")
+    if effect is None:
+        assert "ignored_option" not in caplog.text
+    else:
+        assert f"returned a limit that {effect} while its store is down" in caplog.text

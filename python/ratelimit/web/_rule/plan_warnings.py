@@ -4,7 +4,6 @@ from typing import TYPE_CHECKING
 
 from ..._concurrency import Concurrency
 from .._function import Callback
-from .._limiters import has_swap_store
 from .._report import report_once
 
 if TYPE_CHECKING:
@@ -35,13 +34,17 @@ def check_lockout(outer: "Rule", of_chosen: int | None) -> None:
 
 
 def check_failures_of(outer: "Rule", chosen: "AnyLimit") -> None:
-    # In a swap store, "allow" means "local".
-    fails_open = chosen._fails_open and not has_swap_store(chosen)
-    if fails_open and outer.limiters.options.get("on_store_error", "allow") != "allow":
-        report_once(
-            f"ignored_option: on_store_error applies only to policy strings, but {outer.limit} returned a limit that "
-            "fails open while its store is down. Give on_store_error to that limit, or to shared(...)"
-        )
+    wanted = outer.limiters.options.get("on_store_error")
+    if chosen._on_store_error == "allow" and wanted in ("local", "deny"):
+        effect = "fails open"
+    elif chosen._on_store_error == "local" and wanted == "deny":
+        effect = "uses the local fallback"
+    else:
+        return
+    report_once(
+        f"ignored_option: on_store_error applies only to policy strings, but {outer.limit} returned a limit that "
+        f"{effect} while its store is down. Give on_store_error to that limit, or to shared(...)"
+    )
 
 
 def check_store_of(outer: "Rule", chosen: "AnyLimit | Callback") -> None:
