@@ -38,7 +38,7 @@ export interface Options {
   readonly deadlineMs?: number | undefined;
   /**
    * With `path`, what a check does while the file store has failed: `"allow"` fails open, `"deny"` fails closed, and
-   * `"local"` falls back to an in-memory limiter. Defaults to `"allow"`.
+   * `"local"` falls back to an in-memory limiter. Defaults to `"local"`.
    */
   readonly onStoreError?: OnStoreError | undefined;
 }

@@ -55,14 +55,13 @@ function alarmFor(endsAtMs: number, scale: number): number {
 
 /**
  * A Durable Object that stores the counters of any number of limits. Export it from your worker, bind it with SQLite
- * storage, and pass the binding as `store`. With `onStoreError: "local"`, each isolate still enforces the limit while
- * the object is unreachable.
+ * storage, and pass the binding as `store`. While the object is unreachable, each isolate enforces the limit by itself.
  *
  * ```js
  * import { env } from "cloudflare:workers";
  * import { rateLimit } from "ratelimit-rs/fetch";
  * export { RateLimitStore } from "ratelimit-rs/cloudflare";
- * const limited = rateLimit("100/minute", { name: "site", store: env.LIMITS, onStoreError: "local" });
+ * const limited = rateLimit("100/minute", { name: "site", store: env.LIMITS });
  * export default { fetch: limited(() => new Response("hello")) };
  * ```
  */

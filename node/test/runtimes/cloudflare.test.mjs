@@ -87,7 +87,7 @@ test("requests at the same time get each permit once", async () => {
 });
 
 test("a failed object turns the limit off only for its own keys", async () => {
-  const limiter = { limit: "sliding 2/day", store: "Unlucky" };
+  const limiter = { limit: "sliding 2/day", store: "Unlucky", onStoreError: "allow" };
   for (let failures = 0; failures < 6; failures++) assert.equal((await call(limiter, "check", "unlucky")).decidedBy, "nobody");
   for (const key of ["ada", "bob", "cy"]) assert.equal((await call(limiter, "check", key)).remaining, 1);
   await worker.json("/warnings");

@@ -136,7 +136,7 @@ test("while Redis is stopped this process counts, and a refund goes to the limit
   context.after(() => own.server.kill("SIGKILL"));
   const warnings = [];
   onWarning((warning) => warnings.push(warning));
-  const limiter = sharedWithDefaults("1/366d", { name: "stopped", store: own.url, onStoreError: "local" });
+  const limiter = sharedWithDefaults("1/366d", { name: "stopped", store: own.url });
   await limiter.ready(Infinity);
   own.server.kill("SIGSTOP");
   const decision = await limiter.check("ada");
@@ -149,7 +149,7 @@ test("while Redis is stopped this process counts, and a refund goes to the limit
 });
 
 test("a store that refuses connections is counted as failed, and is not ready", async () => {
-  const limiter = shared("1/366d", { name: "down", store: `redis://127.0.0.1:${await freePort()}` });
+  const limiter = shared("1/366d", { name: "down", store: `redis://127.0.0.1:${await freePort()}`, onStoreError: "allow" });
   const decision = await limiter.check("ada");
   assert.deepEqual([decision.allowed, decision.decidedBy, await limiter.refund("ada", decision)], [true, "nobody", 0]);
   assert.deepEqual([limiter.stats().busy, limiter.stats().failed], [0, 1]);

@@ -103,7 +103,7 @@ for (const [build, { Limiter, checkAll, internal, onWarning, redisThrough, share
       [internal.recordStore("a map", async () => "7"), "nobody", /not one of ratelimit$/],
       [inRecords(internal, overloaded), "local", /is busy.*too many$/],
     ]) {
-      assert.equal((await shared("1/day", { name: "wrong", store }).check("ada")).decidedBy, decidedBy);
+      assert.equal((await shared("1/day", { name: "wrong", store, onStoreError: "allow" }).check("ada")).decidedBy, decidedBy);
       assert.match(warnings.pop(), message);
     }
   });
