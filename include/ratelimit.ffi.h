@@ -56,9 +56,10 @@ typedef enum {
 } ratelimit_decider;
 
 typedef enum {
-  RATELIMIT_ON_STORE_ERROR_ALLOW = 0,
+  RATELIMIT_ON_STORE_ERROR_DEFAULT = 0,
   RATELIMIT_ON_STORE_ERROR_DENY = 1,
   RATELIMIT_ON_STORE_ERROR_LOCAL = 2,
+  RATELIMIT_ON_STORE_ERROR_ALLOW = 3,
 } ratelimit_on_store_error;
 
 typedef enum {

@@ -113,7 +113,7 @@
  */
 #define RATELIMIT_CONFIG_INIT \
   { sizeof(ratelimit_config), NULL, 0, RATELIMIT_DEFAULT_MAX_IDENTITIES, NULL, NULL, NULL, NULL, \
-    NULL, 0, NULL, 0, RATELIMIT_ON_STORE_ERROR_ALLOW, 0, NULL, 0, NULL, NULL, 1000, NULL, NULL, 0 }
+    NULL, 0, NULL, 0, RATELIMIT_ON_STORE_ERROR_DEFAULT, 0, NULL, 0, NULL, NULL, 1000, NULL, NULL, 0 }
 
 /** A ratelimit_cluster_config with default values. */
 #define RATELIMIT_CLUSTER_CONFIG_INIT \
@@ -271,12 +271,14 @@ typedef enum {
  * RATELIMIT_ON_STORE_ERROR_DENY. ratelimit_is_degraded is true for all these decisions.
  */
 typedef enum {
-  /** Fails open: requests are allowed and not counted. This is the default. */
-  RATELIMIT_ON_STORE_ERROR_ALLOW = 0,
+  /** RATELIMIT_ON_STORE_ERROR_LOCAL, or RATELIMIT_ON_STORE_ERROR_ALLOW with config.increment. */
+  RATELIMIT_ON_STORE_ERROR_DEFAULT = 0,
   /** Fails closed: requests are denied, with a retry time of one second. */
   RATELIMIT_ON_STORE_ERROR_DENY = 1,
   /** Falls back to an in-memory limiter with the same policies, so each process counts separately. */
   RATELIMIT_ON_STORE_ERROR_LOCAL = 2,
+  /** Fails open: requests are allowed and not counted. */
+  RATELIMIT_ON_STORE_ERROR_ALLOW = 3,
 } ratelimit_on_store_error;
 
 /** The kinds of warnings. */
@@ -787,7 +789,7 @@ ratelimit_status ratelimit_new_from_text(const char *text,
  * Creates a limiter in a store from a policy string, a name and a URL. Limiters with the same three share their
  * counters. It does not wait for a server or a cluster; ratelimit_ready does. Free it with ratelimit_free.
  *
- * It uses the default options, so it fails open: while the store is down, every request is allowed. To set
+ * It uses the default options: while the store is down, each process enforces the limit by itself. To set
  * on_store_error or other options, use ratelimit_policies_from_text and ratelimit_new.
  *
  * - `text`: the policy string, such as "5/second; 1000/day", in `length` bytes.
@@ -1270,7 +1272,7 @@ ratelimit_status ratelimit_consume_all_or_start(const ratelimit_request *request
  * - `limit`: the places per key, 0 to 1,000.
  * - `lease_ms`: how long a crashed process keeps its places at most, 1,000 to 86,400,000. 0 selects the default, 15,000.
  * - `options`: `option_count` of name, store, deadline_ms, on_store_error, max_identities and max_waiters; may be NULL if
- *   there are none. Here on_store_error defaults to "local".
+ *   there are none.
  * - `jobs`: receives the limit.
  *
  * Fails with RATELIMIT_OUT_OF_RANGE (`limit`, `lease_ms`), and as ratelimit_new does with a store or options.

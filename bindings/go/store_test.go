@@ -172,9 +172,19 @@ func TestChecksWithAContextHoldNoThreadWhileTheServerIsPaused(t *testing.T) {
 	expect(t, stats.Busy+stats.Failed, uint64(500))
 }
 
+func TestAFailedStoreFailsOpenOnlyUnderAllowOnError(t *testing.T) {
+	missing := "unix://" + t.TempDir() + "/missing"
+	byDefault := MustNew("sliding 1/day", Store(missing, "default"), longDeadline)
+	allows := MustNew("sliding 1/day", Store(missing, "allow"), OnStoreError(AllowOnError), longDeadline)
+	for _, isFirst := range []bool{true, false} {
+		expect(t, byDefault.Allow("ada"), isFirst)
+		expect(t, allows.Allow("ada"), true)
+	}
+}
+
 func TestAFailedStoreIsNotReadyAndARefundGoesToWhoDecided(t *testing.T) {
 	missing := Store("unix://"+t.TempDir()+"/missing", "login")
-	limiter := MustNew("sliding 1/day", missing, OnStoreError(LocalOnError), longDeadline)
+	limiter := MustNew("sliding 1/day", missing, longDeadline)
 	decision := limiter.Check("ada")
 	expect(t, decision.DecidedBy(), DecidedByLocal)
 	expect(t, limiter.Refund("ada", decision), uint32(1))

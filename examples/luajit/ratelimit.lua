@@ -196,7 +196,7 @@ function M.new(policies, options)
     path_length = #(options.path or ""),
     name = options.name,
     name_length = #(options.name or ""),
-    on_store_error = word(store_errors, "on_store_error", options.on_store_error or "allow"),
+    on_store_error = word(store_errors, "on_store_error", options.on_store_error or "default"),
     deadline_ms = number(options.deadline_ms or 0),
     store = options.store,
     store_length = #(options.store or ""),

@@ -131,7 +131,7 @@ final class Limiter
         ?string $path = null,
         ?string $name = null,
         int $maxIdentities = DEFAULT_MAX_IDENTITIES,
-        string $onStoreError = 'allow',
+        string $onStoreError = 'default',
         int $deadlineMs = 0,
         ?string $store = null,
     ) {

@@ -203,7 +203,7 @@ module RateLimit
     # {algorithm: :token_bucket, limit: 10, window_ms: 1000, refill: 1}. With `name` and `path`, the directory of a file
     # store, all processes on this machine share the limit. For another store, pass `store` with a URL such as
     # "redis://host:6379" instead of `path`. The other options are fields of ratelimit_config.
-    def initialize(policies, path: nil, store: nil, name: nil, on_store_error: :allow,
+    def initialize(policies, path: nil, store: nil, name: nil, on_store_error: :default,
                    max_identities: DEFAULT_MAX_IDENTITIES, **options)
       @policies = policies.is_a?(String) ? parse(policies) : read([policies].flatten.compact)
       config = C::Config.new.set(

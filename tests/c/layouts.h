@@ -52,9 +52,10 @@ LIES_AT(ratelimit_config, refusal_memory_ms, 144);
 LIES_AT(ratelimit_config, cluster, 152);
 LIES_AT(ratelimit_config, options, 160);
 LIES_AT(ratelimit_config, option_count, 168);
-static_assert(RATELIMIT_ON_STORE_ERROR_ALLOW == 0, "on_store_error");
+static_assert(RATELIMIT_ON_STORE_ERROR_DEFAULT == 0, "on_store_error");
 static_assert(RATELIMIT_ON_STORE_ERROR_DENY == 1, "on_store_error");
 static_assert(RATELIMIT_ON_STORE_ERROR_LOCAL == 2, "on_store_error");
+static_assert(RATELIMIT_ON_STORE_ERROR_ALLOW == 3, "on_store_error");
 
 static_assert(sizeof(ratelimit_key) == 24, "ratelimit_key");
 LIES_AT(ratelimit_key, bytes, 0);

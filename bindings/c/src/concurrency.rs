@@ -30,7 +30,7 @@ pub struct ratelimit_lease(Lease);
 /// - `limit`: the places per key, 0 to 1,000.
 /// - `lease_ms`: how long a crashed process keeps its places at most, 1,000 to 86,400,000. 0 selects the default, 15,000.
 /// - `options`: `option_count` of name, store, deadline_ms, on_store_error, max_identities and max_waiters; may be NULL if
-///   there are none. Here on_store_error defaults to "local".
+///   there are none.
 /// - `jobs`: receives the limit.
 ///
 /// Fails with RATELIMIT_OUT_OF_RANGE (`limit`, `lease_ms`), and as ratelimit_new does with a store or options.

@@ -223,7 +223,7 @@ pub unsafe extern "C" fn ratelimit_new_from_text(
 /// Creates a limiter in a store from a policy string, a name and a URL. Limiters with the same three share their
 /// counters. It does not wait for a server or a cluster; ratelimit_ready does. Free it with ratelimit_free.
 ///
-/// It uses the default options, so it fails open: while the store is down, every request is allowed. To set
+/// It uses the default options: while the store is down, each process enforces the limit by itself. To set
 /// on_store_error or other options, use ratelimit_policies_from_text and ratelimit_new.
 ///
 /// - `text`: the policy string, such as "5/second; 1000/day", in `length` bytes.

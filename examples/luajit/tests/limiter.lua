@@ -38,7 +38,7 @@ expect("cost is -1, must be from 1 to 4294967295", message(limiter.check, limite
 expect("cost is 1.5, must be from 1 to 4294967295", message(limiter.check, limiter, "ada", 1.5), "a fraction")
 expect("expected a string, got nil", message(limiter.check, limiter, nil), "a missing key")
 expect(
-  'on_store_error is "alow", must be one of: allow, deny, local',
+  'on_store_error is "alow", must be one of: allow, default, deny, local',
   message(ratelimit.new, "1/s", { on_store_error = "alow" }),
   "an unknown word"
 )
@@ -76,7 +76,7 @@ collectgarbage()
 expect(0, open_files(), "open files after collection")
 
 -- A refund goes to who decided, also after other calls.
-options = { store = "unix://" .. folder .. "/missing", name = "test", on_store_error = "local" }
+options = { store = "unix://" .. folder .. "/missing", name = "test" }
 local alone = ratelimit.new("sliding 1/day", options)
 local decision = alone:check("ada")
 limiter:check("ada")

@@ -32,7 +32,7 @@ expect(true, $limiter->check('')->allowed, 'an empty key');
 $negative = message(fn () => $limiter->check('ada', cost: -1));
 expect('cost is -1, must be from 1 to 4294967295', $negative, 'a negative cost');
 $unknown = message(fn () => new Limiter('1/s', onStoreError: 'alow'));
-expect('on_store_error is "alow", must be one of: allow, deny, local', $unknown, 'an unknown word');
+expect('on_store_error is "alow", must be one of: default, deny, local, allow', $unknown, 'an unknown word');
 $half = message(fn () => new Limiter([['algorithm' => 'fixed_window', 'limit' => 1.5, 'window_ms' => 1000]]));
 expect('limit is 1.5, must be from 0 to 4294967295', $half, 'a limit with a fraction');
 $header = file_get_contents(getenv('RATELIMIT_PREFIX') . '/include/ratelimit.h');
@@ -66,7 +66,7 @@ unset($shared);
 expect(1, $files(), 'open files');
 
 // A refund goes to who decided.
-$alone = new Limiter('sliding 1/day', store: "unix://$folder/missing", name: 'test', onStoreError: 'local');
+$alone = new Limiter('sliding 1/day', store: "unix://$folder/missing", name: 'test');
 $decision = $alone->check('ada');
 expect([true, 1], [$decision->isDegraded(), $alone->refund('ada', $decision)], 'a refund without the store');
 

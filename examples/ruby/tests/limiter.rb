@@ -27,7 +27,7 @@ expect "cost is -1, must be from 1 to 4294967295", message { limiter.check("ada"
 expect "cost is 1.5, must be from 1 to 4294967295", message { limiter.check("ada", cost: 1.5) }, "a fraction"
 expect "expected a string, got nil", message { limiter.check(nil) }, "a missing key"
 expect "expected a string, got 5", message { limiter.check(["ada", 5]) }, "a part that is a number"
-expect 'on_store_error is "alow", must be one of: allow, deny, local',
+expect 'on_store_error is "alow", must be one of: default, deny, local, allow',
        message { RateLimit::Limiter.new("1/s", on_store_error: "alow") }, "an unknown word"
 default = File.read("#{RateLimit::C::PREFIX}/include/ratelimit.h")[/RATELIMIT_DEFAULT_MAX_IDENTITIES (\d+)/, 1].to_i
 expect default, RateLimit::DEFAULT_MAX_IDENTITIES, "max_identities"
@@ -57,7 +57,7 @@ end
 
 # A refund goes to who decided.
 Dir.mktmpdir do |folder|
-  alone = RateLimit::Limiter.new("sliding 1/day", store: "unix://#{folder}/missing", name: "a", on_store_error: :local)
+  alone = RateLimit::Limiter.new("sliding 1/day", store: "unix://#{folder}/missing", name: "a")
   decision = alone.check("ada")
   expect [true, 1], [decision.degraded?, alone.refund("ada", decision)], "a refund without the store"
 end
@@ -70,7 +70,7 @@ queues.each do |name, carry|
   Dir.mktmpdir do |folder|
     producer, worker = Array.new(2) { RateLimit::Limiter.new("sliding 9/day", path: "#{folder}/limits", name: "a") }
     expect 4, worker.refund("ada", carry.call(producer.check("ada", cost: 4))), "a refund after #{name}"
-    alone = RateLimit::Limiter.new("sliding 1/day", store: "unix://#{folder}/none", name: "a", on_store_error: :local)
+    alone = RateLimit::Limiter.new("sliding 1/day", store: "unix://#{folder}/none", name: "a")
     expect 1, alone.refund("ada", carry.call(alone.check("ada"))), "a refund to the fallback after #{name}"
     never = producer.check("ada", cost: 10)
     expect never.to_h, carry.call(never).to_h, "a denial after #{name}"

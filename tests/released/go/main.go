@@ -26,7 +26,7 @@ func constants() {
 	}, "[1 2 3 4 5 6 8 9 10 11 12 13 101 107 108 109 110 111 112]")
 	expect([]rl.Kind{rl.Allowed, rl.Denied, rl.Saturated, rl.ExceedsLimit}, "[0 1 2 3]")
 	expect([]rl.FieldStyle{rl.StandardFields, rl.LegacyFields, rl.NoFields}, "[0 1 2]")
-	expect([]rl.StoreErrorAnswer{rl.AllowOnError, rl.DenyOnError, rl.LocalOnError}, "[0 1 2]")
+	expect([]rl.StoreErrorAnswer{rl.AllowOnError, rl.DenyOnError, rl.LocalOnError}, "[3 1 2]")
 	expect([]rl.Decider{rl.DecidedByStore, rl.DecidedByLocal, rl.DecidedByNobody}, "[0 1 2]")
 	expect([]time.Duration{rl.Never}, "[9223372036854775807]")
 	if _, err := rl.New("5/0s"); !errors.Is(err, rl.ErrOutOfRange) {

@@ -146,8 +146,8 @@ fn a_limiter_that_cannot_be_opened_says_why() {
         assert_eq!(refuse(&config(path, "login")), (RATELIMIT_MALFORMED, "config.path", rule));
     }
     assert_eq!(refuse(&config(path, "login\0")).1, "config.name");
-    let unknown = ratelimit_config { on_store_error: 3, ..good };
-    let rule = "config.on_store_error is 3, must be a ratelimit_on_store_error, 0 to 2";
+    let unknown = ratelimit_config { on_store_error: 4, ..good };
+    let rule = "config.on_store_error is 4, must be a ratelimit_on_store_error, 0 to 3";
     assert_eq!(refuse(&unknown), (RATELIMIT_UNKNOWN_VALUE, "config.on_store_error", rule));
     assert_eq!(refuse(&ratelimit_config { max_identities: 0, ..good }).0, RATELIMIT_OUT_OF_RANGE);
     assert_eq!(refuse(&ratelimit_config { policy_count: 0, ..good }).0, RATELIMIT_POLICY_COUNT);

@@ -79,6 +79,19 @@ fn a_function_of_the_caller_counts() {
 }
 
 #[test]
+fn a_zeroed_config_fails_open_only_with_an_increment_function() {
+    let (folder, counts) = (tempfile::tempdir().expect("a directory"), Counts::default());
+    let missing = keep(&format!("unix://{}/missing", folder.path().display()));
+    for (store, kinds) in [(None, [0; 4]), (Some(missing), [0, 0, 0, 1])] {
+        let config = ratelimit_config { on_store_error: 0, ..with_store("login", store, &counts) };
+        let (status, _, limiter) = open(&config);
+        assert_eq!(status, RATELIMIT_OK, "{}", message());
+        assert_eq!([0; 4].map(|now_ms| check(limiter, &key(b"broken"), now_ms).kind), kinds, "{store:?}");
+        free(limiter);
+    }
+}
+
+#[test]
 fn a_late_count_decides_an_asynchronous_call_but_an_overdue_function_is_not_started() {
     let (counts, (sender, answers)) = (Counts::default(), std::sync::mpsc::channel());
     let config = ratelimit_config { deadline_ms: 50, ..with_store("login", None, &counts) };

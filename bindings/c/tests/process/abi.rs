@@ -114,9 +114,10 @@ fn types() -> Result<String, std::fmt::Error> {
     numbers!(
         out,
         ratelimit_on_store_error {
-            RATELIMIT_ON_STORE_ERROR_ALLOW,
+            RATELIMIT_ON_STORE_ERROR_DEFAULT,
             RATELIMIT_ON_STORE_ERROR_DENY,
-            RATELIMIT_ON_STORE_ERROR_LOCAL
+            RATELIMIT_ON_STORE_ERROR_LOCAL,
+            RATELIMIT_ON_STORE_ERROR_ALLOW
         }
     );
     numbers!(

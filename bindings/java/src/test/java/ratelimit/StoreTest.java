@@ -95,9 +95,18 @@ class StoreTest {
     }
 
     @Test
+    void aFailedStoreFailsOpenUnderAllow(@TempDir Path folder) {
+        String store = "unix://" + folder.resolve("missing");
+        Limiter limiter = stored().store(store, "login").onStoreError(OnStoreError.ALLOW).build();
+        Decision decision = limiter.check("ada");
+        assertTrue(decision.isAllowed());
+        assertEquals(Decision.Decider.NOBODY, decision.decidedBy());
+    }
+
+    @Test
     void aFailedStoreIsNotReadyAndARefundGoesToWhoDecided(@TempDir Path folder) {
         String store = "unix://" + folder.resolve("missing");
-        Limiter limiter = stored().store(store, "login").onStoreError(OnStoreError.LOCAL).build();
+        Limiter limiter = stored().store(store, "login").build();
         String message = assertThrows(RateLimitException.class, () -> limiter.ready(Duration.ZERO)).getMessage();
         assertTrue(message.contains("No such file"), message);
         Decision decision = limiter.check("ada");
