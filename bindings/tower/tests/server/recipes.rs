@@ -5,7 +5,7 @@ use axum::Router;
 use axum::routing::post;
 use http::request::Builder;
 use http::{Request, StatusCode};
-use ratelimit_tower::{ClientOptions, KeyFrom, OnStoreError, OpenError, Options, RateLimitLayer, TrustedProxies};
+use ratelimit_tower::{ClientOptions, KeyFrom, OpenError, Options, RateLimitLayer, TrustedProxies};
 use std::net::SocketAddr;
 use tower_service::Service;
 
@@ -28,7 +28,7 @@ async fn limits_to_100_a_minute(app: &Router) -> bool {
 #[tokio::test]
 async fn the_site_and_a_route_are_limited() -> Result<(), OpenError> {
     let by_ip = KeyFrom::ip(&ClientOptions { trusted_proxies: TrustedProxies::Hops(0), ..ClientOptions::default() })?;
-    let store = Options::new().address("memory://").on_store_error(OnStoreError::Local);
+    let store = Options::new().address("memory://");
     let open = |name, limit| store.clone().name(name).open_str(limit);
 
     let site = RateLimitLayer::from_handle(open("site", "100/minute")?, by_ip.clone())?;

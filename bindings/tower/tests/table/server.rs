@@ -90,9 +90,10 @@ fn layer(limit: &Value, limiters: &mut Limiters) -> Result<RateLimitLayer> {
 fn open(limit: &Value, name: &str, policies: Vec<Policy>) -> Result<Handle> {
     let lockout_ms = limit["lockout_ms"].as_u64();
     if let Some(store) = limit["store"].as_str() {
-        let on_store_error = limit["on_store_error"].as_str().unwrap_or("allow").parse()?;
-        let options = Options::new().name(name).address(store).on_store_error(on_store_error);
-        let options = options.deadline(Duration::from_secs(60));
+        let mut options = Options::new().name(name).address(store).deadline(Duration::from_secs(60));
+        if let Some(rule) = limit["on_store_error"].as_str() {
+            options = options.on_store_error(rule.parse()?);
+        }
         return Ok(lockout_ms.into_iter().fold(options, Options::lockout_ms).open(&policies)?);
     }
     let cap = limit["max_identities"].as_u64().unwrap_or(DEFAULT_MAX_IDENTITIES);

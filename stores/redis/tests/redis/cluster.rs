@@ -1,6 +1,6 @@
 //! Clusters whose servers fail and whose slots move while limiters use them.
 
-use crate::deadlines::long_and_default;
+use crate::deadlines::{long_and_default, under_allow};
 use crate::tls::Certificates;
 use crate::{Direct, limiter, open, take, until};
 use ratelimit_core::{AsKey, DecidedBy};
@@ -109,7 +109,7 @@ async fn an_idle_client_learns_that_a_slot_has_moved() {
 #[ignore = "needs redis"]
 async fn a_migration_to_an_unreachable_node_does_not_fail_open() {
     let mut nodes = start_cluster("redis-server", 3).await;
-    let limiter = limiter(&url(&nodes[0]), "100/360d");
+    let limiter = under_allow(&url(&nodes[0]), "100/360d");
     nodes[0].run(&format!("CLUSTER SETSLOT {SLOT} MIGRATING {}", last_line(&nodes[1], "CLUSTER MYID")));
     drop(nodes.remove(1));
     assert_eq!(limiter.check(FIRST).await.decided_by, DecidedBy::Local);

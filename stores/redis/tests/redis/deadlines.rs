@@ -3,7 +3,7 @@
 //! A test uses the default deadline only for calls whose replies it holds back.
 
 use crate::Direct;
-use ratelimit_any::{Handle, Options};
+use ratelimit_any::{Handle, OnStoreError, Options};
 use ratelimit_core::driver::DEFAULT_DEADLINE_MS;
 use ratelimit_redis::Redis;
 use std::sync::Arc;
@@ -26,6 +26,11 @@ pub(crate) fn with_long_deadline(options: Options) -> Options {
 
 pub(crate) fn limiter(url: &str, limit: &str) -> Handle {
     options(url).open_str(limit).unwrap()
+}
+
+/// Returns a limiter that fails open, so that a decision shows whether the store has failed or is busy.
+pub(crate) fn under_allow(url: &str, limit: &str) -> Handle {
+    options(url).on_store_error(OnStoreError::Allow).open_str(limit).unwrap()
 }
 
 /// Returns two limiters on the same connections: one with the long deadline, and one with the default.

@@ -1,7 +1,8 @@
 //! Servers that are up, but out of connections, memory or quota, or blocked by a script. The local fallback keeps the limit.
 
+use crate::deadlines::under_allow;
 use crate::tls::Certificates;
-use crate::{limiter, until};
+use crate::until;
 use ratelimit_any::Handle;
 use ratelimit_core::DecidedBy;
 use ratelimit_testkit::free_port;
@@ -51,7 +52,7 @@ async fn a_server_at_maxclients_is_busy_and_gets_few_connections() {
             true => format!("127.0.0.1:{tls_port}?{}", certificates.options()),
             false => format!("127.0.0.1:{}", server.port),
         };
-        let limiter = limiter(&url.replace("ADDRESS", &address), LIMIT);
+        let limiter = under_allow(&url.replace("ADDRESS", &address), LIMIT);
         assert_limited_locally(&limiter).await;
         cmd("CONFIG").arg(&["SET", "maxclients", "100"]).exec(&mut operator).unwrap();
         let rejected = server.number("rejected_connections:");
@@ -67,7 +68,7 @@ async fn a_hung_sentinel_does_not_hide_that_the_primary_is_full() {
     let sentinel = Server::start_sentinel("redis-server", &primary);
     let _operator = fill_client_slots(&primary);
     let url = format!("redis+sentinel://{},127.0.0.1:{}/main", hung.local_addr().unwrap(), sentinel.port);
-    assert_limited_locally(&limiter(&url, LIMIT)).await;
+    assert_limited_locally(&under_allow(&url, LIMIT)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -78,7 +79,10 @@ async fn the_rejection_is_read_although_the_login_cannot_be_written() {
     let server = Server::start("redis-server", &["--unixsocket", &socket]);
     let _operator = fill_client_slots(&server);
     for _ in 0..100 {
-        assert_eq!(limiter(&format!("unix://{socket}?db=1"), LIMIT).check("ada").await.decided_by, DecidedBy::Local);
+        assert_eq!(
+            under_allow(&format!("unix://{socket}?db=1"), LIMIT).check("ada").await.decided_by,
+            DecidedBy::Local
+        );
     }
 }
 
@@ -87,7 +91,7 @@ async fn the_rejection_is_read_although_the_login_cannot_be_written() {
 async fn a_server_that_runs_an_endless_script_is_busy() {
     let server = Server::start("redis-server", &["--lua-time-limit", "1"]);
     // With a database, the login is rejected instead of the calls.
-    let limiters = ["", "/1"].map(|database| limiter(&(server.url() + database), LIMIT));
+    let limiters = ["", "/1"].map(|database| under_allow(&(server.url() + database), LIMIT));
     let mut other = TcpStream::connect(("127.0.0.1", server.port)).unwrap();
     other.write_all(b"EVAL \"while true do end\" 0\r\n").unwrap();
     let mut operator = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
@@ -126,6 +130,6 @@ async fn other_servers_that_are_out_of_memory_or_quota_are_busy() {
         thread::spawn(move || {
             listener.incoming().flatten().for_each(|stream| drop(thread::spawn(move || serve(stream))))
         });
-        assert_limited_locally(&limiter(&url, LIMIT)).await;
+        assert_limited_locally(&under_allow(&url, LIMIT)).await;
     }
 }

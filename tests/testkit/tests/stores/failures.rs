@@ -29,7 +29,7 @@ fn a_cluster_goes_on_without_the_process_that_decided() {
 fn a_failed_server_is_reported_until_it_works_again() {
     for (signal, cause) in [("-STOP", "no answer"), ("-KILL", "refused")] {
         let mut store = Store::start(Kind::Redis);
-        let options = store.default_options();
+        let options = store.default_options().on_store_error(OnStoreError::Allow);
         let handle = open_ready(&options, "sliding 3/hour");
         store.signal(signal);
         until(|| handle.check("ada").wait().decided_by == DecidedBy::Nobody && handle.stats().failed >= 10);

@@ -8,7 +8,7 @@ use crate::load::all;
 use crate::store::{Kind, MINUTE, Store, named, open, open_ready};
 use crate::swap_table::Table;
 use crate::{for_stores, soon, until};
-use ratelimit_any::{CallError, DecidedBy, OpenError, Options, Policy, SwapStore, wall_clock_ms};
+use ratelimit_any::{CallError, DecidedBy, OnStoreError, OpenError, Options, Policy, SwapStore, wall_clock_ms};
 use ratelimit_shared::{self as shared, BackendContext, Counts, Store as _};
 use ratelimit_testkit::leases::Command;
 use std::sync::atomic::{AtomicI64, AtomicU32, Ordering::SeqCst};
@@ -118,7 +118,8 @@ fn an_error_or_a_panic_goes_to_the_local_fallback_with_a_warning() {
     for (store, cause) in stores {
         let warnings = Arc::new(Mutex::new(String::new()));
         let log = Arc::clone(&warnings);
-        let handle = open(&options(store).on_warning(move |text| log.lock().unwrap().push_str(text)), "sliding 1/hour");
+        let options = options(store).on_store_error(OnStoreError::Allow);
+        let handle = open(&options.on_warning(move |text| log.lock().unwrap().push_str(text)), "sliding 1/hour");
         let decisions = [(); 2].map(|()| handle.check("ada").wait());
         assert_eq!(
             decisions.map(|made| (made.is_allowed(), made.decided_by)),

@@ -2,7 +2,7 @@
 
 use crate::for_stores;
 use crate::store::{Kind, Store, open};
-use ratelimit_any::{Handle, OnStoreError, Options};
+use ratelimit_any::{Handle, Options};
 use ratelimit_core::ManualClock;
 use std::sync::mpsc;
 
@@ -49,12 +49,12 @@ fn a_limiter_without_a_store_warns_once_a_minute() {
 
 #[test]
 #[ignore = "needs redis"]
-fn a_full_fallback_warns() {
+fn a_full_fallback_allows_new_keys_and_warns_once() {
     let mut store = Store::start(Kind::Redis);
     store.server = None;
-    let handle = open(&store.options().on_store_error(OnStoreError::Local).max_identities(1), "sliding 1/day");
-    assert_eq!(["ada", "bob", "eve"].map(|key| handle.check(key).wait().is_allowed()), [true, false, false]);
-    assert_eq!(store.warnings(&format!("has a local fallback that {FULL}")).len(), 1);
+    let handle = open(&store.options().max_identities(1), "sliding 1/day");
+    assert_eq!(["ada", "bob", "eve"].map(|key| handle.check(key).wait().is_allowed()), [true; 3]);
+    assert_eq!(store.warnings("has a local fallback that is full, so its counters are reset").len(), 1);
 }
 
 #[test]

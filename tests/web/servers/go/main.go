@@ -54,7 +54,9 @@ var (
 		"throws":  func(int) bool { panic("broken") },
 	}
 	styles   = map[string]ratelimit.FieldStyle{"legacy": ratelimit.LegacyFields, "off": ratelimit.NoFields}
-	answers  = map[string]ratelimit.StoreErrorAnswer{"deny": ratelimit.DenyOnError, "local": ratelimit.LocalOnError}
+	answers  = map[string]ratelimit.StoreErrorAnswer{
+		"allow": ratelimit.AllowOnError, "deny": ratelimit.DenyOnError, "local": ratelimit.LocalOnError,
+	}
 	limiters = map[string]*ratelimit.Limiter{}
 )
 
