@@ -51,9 +51,7 @@ async def send(message: Message) -> None:
 
 async def main(calls: int) -> None:
     app = Starlette(routes=[Route("/", hello)])
-    app.add_middleware(
-        RateLimitMiddleware, limit="sliding 100000/day", name="api", store="memory://", on_store_error="local"
-    )
+    app.add_middleware(RateLimitMiddleware, limit="sliding 100000/day", name="api", store="memory://")
     scopes = [{**SCOPE, "client": (f"192.0.2.{number}", 4711)} for number in range(250)]
     # Otherwise the number of imported objects would decide when a full collection runs, and what it costs.
     gc.freeze()

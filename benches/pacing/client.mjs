@@ -13,7 +13,7 @@ const { pacedFetch, shared } = require("ratelimit-rs");
 
 const options = { baseURL, apiKey: "mock" };
 if (store !== undefined) {
-  const limiter = shared("bucket 2 + 100/second", { name: "calls", store, onStoreError: "local" });
+  const limiter = shared("bucket 2 + 100/second", { name: "calls", store });
   await limiter.ready(30_000);
   const key = async (request) => `${request.url} ${(await request.json()).model}`;
   options.fetch = pacedFetch(limiter, { key, maxPauseMs: 60_000, timeoutMs: 90_000 });

@@ -38,7 +38,7 @@ async def work(calls: Any) -> None:
 async def main() -> None:
     options: dict[str, Any] = {"base_url": api_url, "api_key": "mock"}
     for store in stores:
-        limiter = ratelimit.shared("bucket 2 + 100/second", name="calls", store=store, on_store_error="local")
+        limiter = ratelimit.shared("bucket 2 + 100/second", name="calls", store=store)
         await limiter.aready()
         transport = AsyncPacedTransport(limiter, key=model_of, max_pause_ms=60_000, timeout=90)
         options["http_client"] = sdk.DefaultAsyncHttpxClient(transport=transport)

@@ -38,9 +38,7 @@ def starlette_app() -> Starlette:
 def starlette_sides() -> tuple[Side, Side]:
     """Uses the README's middleware, with a limit that is not reached."""
     ours = starlette_app()
-    ours.add_middleware(
-        RateLimitMiddleware, limit="sliding 100000/minute", name="api", store="memory://", on_store_error="local"
-    )
+    ours.add_middleware(RateLimitMiddleware, limit="sliding 100000/minute", name="api", store="memory://")
     return side(asgi(ours)), side(asgi(starlette_app()), False)
 
 

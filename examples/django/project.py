@@ -20,7 +20,7 @@ from django.urls import path
 from ratelimit.web import Limits, by_ip
 
 client_ip = by_ip()  # Behind a proxy, add the setting from docs/guides/proxies.md.
-limits = Limits(key=client_ip, store=os.environ.get("REDIS_URL", "memory://"), on_store_error="local")
+limits = Limits(key=client_ip, store=os.environ.get("REDIS_URL", "memory://"))
 
 settings.configure(
     ALLOWED_HOSTS=["127.0.0.1", "localhost"],

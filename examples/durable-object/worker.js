@@ -9,7 +9,6 @@ import { env } from "cloudflare:workers";
 import { rateLimit } from "ratelimit-rs/fetch";
 export { RateLimitStore } from "ratelimit-rs/cloudflare";
 
-// If an object fails, each isolate keeps limiting by itself. The default would allow every request.
-const limited = rateLimit("sliding 5/minute", { name: "site", store: env.LIMITS, onStoreError: "local" });
+const limited = rateLimit("sliding 5/minute", { name: "site", store: env.LIMITS });
 
 export default { fetch: limited(() => Response.json({ hello: "world" })) };

@@ -10,7 +10,6 @@ import { byIp, rateLimit } from "ratelimit-rs/express";
 const common = {
   key: byIp(), // Behind a proxy, add the setting from docs/guides/proxies.md.
   store: process.env.REDIS_URL,
-  onStoreError: "local",
 };
 
 const app = express();

@@ -17,7 +17,7 @@ from fastapi.middleware.cors import CORSMiddleware
 from ratelimit.web import Limits, RateLimitMiddleware, by_ip
 
 client_ip = by_ip()  # Behind a proxy, add the setting from docs/guides/proxies.md.
-limits = Limits(key=client_ip, store=os.environ.get("REDIS_URL", "memory://"), on_store_error="local")
+limits = Limits(key=client_ip, store=os.environ.get("REDIS_URL", "memory://"))
 
 
 class Account(NamedTuple):

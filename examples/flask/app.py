@@ -18,7 +18,7 @@ from ratelimit import AllDecisions, RateLimited, check_all
 from ratelimit.web import Limits, by_ip
 
 client_ip = by_ip()  # Behind a proxy, add the setting from docs/guides/proxies.md.
-limits = Limits(key=client_ip, store=os.environ.get("REDIS_URL", "memory://"), on_store_error="local")
+limits = Limits(key=client_ip, store=os.environ.get("REDIS_URL", "memory://"))
 
 app = Flask(__name__)
 limits.limit("300/minute", name="address").init_app(app)  # Also turns RateLimited into a 429.

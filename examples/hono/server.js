@@ -11,7 +11,7 @@ import { byIp, rateLimit } from "ratelimit-rs/hono";
 
 const clientIp = byIp(); // Behind a proxy, add the setting from docs/guides/proxies.md.
 // Without REDIS_URL, each process counts in memory.
-const storage = { store: process.env.REDIS_URL ?? "memory://", onStoreError: "local" };
+const storage = { store: process.env.REDIS_URL ?? "memory://" };
 const common = { ...storage, key: clientIp };
 
 const app = new Hono();

@@ -4,8 +4,7 @@ local ratelimit = require("ratelimit")
 
 -- nginx creates `temp` for the user of its workers.
 local directory = ngx.config.prefix() .. "temp/limits"
--- If the file store fails, each worker keeps limiting by itself. The default would allow every request.
-local options = { path = directory, name = "page", on_store_error = "local" }
+local options = { path = directory, name = "page" }
 local limiter = ratelimit.new("sliding 5/minute", options)
 
 return function()

@@ -21,8 +21,7 @@ NAMES = ["minute", "month"]
 CUSTOMER = "SELECT id, plan, per_minute, per_month FROM customers JOIN plans ON plan = name WHERE api_key = ?"
 
 # The policy string is part of the storage key: changing it resets the counters. Plans replace only its limits.
-# If the store fails, each process keeps limiting by itself. The default would allow every request.
-api = ratelimit.shared("60/minute; 1000/month", name="api", store=os.environ["LIMITS"], on_store_error="local")
+api = ratelimit.shared("60/minute; 1000/month", name="api", store=os.environ["LIMITS"])
 # Keyed by customer, so that a new API key does not reset the quota.
 metered = RateLimit(lambda: g.limiter, key=lambda: g.customer, names=NAMES)
 app = Flask(__name__)

@@ -11,8 +11,8 @@ import unicodedata
 from ratelimit import check_all, shared
 
 STORE = os.environ.get("REDIS_URL", "memory://")
-per_address = shared("sliding 20/10m", name="login-address", store=STORE, on_store_error="local")
-per_account = shared("sliding 5/10m", name="login-account", store=STORE, on_store_error="local")
+per_address = shared("sliding 20/10m", name="login-address", store=STORE)
+per_account = shared("sliding 5/10m", name="login-account", store=STORE)
 
 
 def is_valid(name: str, password: str) -> bool:

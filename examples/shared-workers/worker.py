@@ -15,8 +15,7 @@ from ratelimit.web import RateLimitMiddleware
 LIMIT = 100
 
 app = FastAPI()
-# If the store fails, each process keeps limiting by itself. The default would allow every request.
-site = shared(f"sliding {LIMIT}/hour", name="site", store=os.environ["STORE"], on_store_error="local")
+site = shared(f"sliding {LIMIT}/hour", name="site", store=os.environ["STORE"])
 app.add_middleware(RateLimitMiddleware, limit=site)
 
 

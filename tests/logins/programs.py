@@ -122,7 +122,7 @@ def wsgi(directory: Path) -> Command:
 def js_comparing(code: str) -> str:
     replacements = {
         'password === "correct horse"': "compare(password)",
-        'onStoreError: "local"': f'onStoreError: "local", deadlineMs: {LONG_MS}',
+        "const storage = {": f"const storage = {{ deadlineMs: {LONG_MS},",
     }
     return 'import { compare } from "./compare.mjs";\n' + changed(code, replacements)
 
@@ -202,7 +202,7 @@ def hono(directory: Path) -> Command:
 
 
 def go(directory: Path) -> Command:
-    login = changed(block(GO, "Protect a login", "go"), {"local)": f"local, ratelimit.Deadline({LONG_MS}e6))"})
+    login = changed(block(GO, "Protect a login", "go"), {"name))": f"name), ratelimit.Deadline({LONG_MS}e6))"})
     (directory / "main.go").write_text((HERE / "servers/main.go").read_text("utf-8") + login, "utf-8")
     module = f"module server\ngo 1.19\nrequire ratelimit v0.0.0\nreplace ratelimit => {ROOT}/bindings/go\n"
     (directory / "go.mod").write_text(module, "utf-8")
@@ -214,8 +214,7 @@ def go(directory: Path) -> Command:
 
 def java(directory: Path) -> Command:
     deployed = {
-        '"memory://"': 'System.getenv("REDIS_URL")',
-        "(OnStoreError.LOCAL)": f"(OnStoreError.LOCAL).deadline(java.time.Duration.ofMillis({LONG_MS}))",
+        '.store("memory://"': f'.deadline(java.time.Duration.ofMillis({LONG_MS})).store(System.getenv("REDIS_URL")',
     }
     servlet = {
         "public class": "class",  # It becomes a local class.

@@ -10,7 +10,7 @@
 use axum::Router;
 use axum::http::{HeaderName, StatusCode};
 use axum::routing::{get, post};
-use ratelimit_tower::{ClientOptions, KeyFrom, OnStoreError, Options, RateLimitLayer};
+use ratelimit_tower::{ClientOptions, KeyFrom, Options, RateLimitLayer};
 use std::error::Error;
 use std::net::SocketAddr;
 use tokio::net::TcpListener;
@@ -18,7 +18,7 @@ use tower_http::cors::{Any, CorsLayer};
 
 fn app() -> Result<Router, Box<dyn Error>> {
     // To share the limits between processes, use a URL such as redis://cache:6379.
-    let named = |name| Options::new().name(name).address("memory://").on_store_error(OnStoreError::Local);
+    let named = |name| Options::new().name(name).address("memory://");
     // Behind a proxy or load balancer, add your platform's setting from docs/guides/proxies.md.
     let by_ip = KeyFrom::ip(&ClientOptions::default())?;
     let site = RateLimitLayer::from_handle(named("site").open_str("100/minute")?, by_ip.clone())?;

@@ -3,7 +3,7 @@
 #![expect(clippy::print_stdout, reason = "it prints its address")]
 
 use axum::{Router, routing::get};
-use ratelimit_tower::{ClientOptions, KeyFrom, OnStoreError, Options, RateLimitLayer};
+use ratelimit_tower::{ClientOptions, KeyFrom, Options, RateLimitLayer};
 use std::{env, net::SocketAddr};
 
 #[tokio::main]
@@ -12,7 +12,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         Options::new()
             .name("api")
             .address(&env::var("LIMITS").unwrap_or("memory://".into()))
-            .on_store_error(OnStoreError::Local) // If it is down, limit per process.
             .open_str("sliding 5/minute")?,
         KeyFrom::ip(&ClientOptions::default())?,
     )?;

@@ -16,7 +16,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
-use ratelimit_any::{Cluster, ClusterConfig, Handle, OnStoreError, Options};
+use ratelimit_any::{Cluster, ClusterConfig, Handle, Options};
 use std::env;
 use std::error::Error;
 use std::sync::Arc;
@@ -27,8 +27,7 @@ use tokio::signal::unix::{SignalKind, signal};
 async fn serve(visitors: &str, cluster: &str, others: &[String]) -> Result<(), Box<dyn Error>> {
     let config = ClusterConfig::new(others).listen(cluster).secret(env::var("RATELIMIT_SECRET")?);
     let cluster = Cluster::join(config)?;
-    // If the cluster fails, this process keeps limiting by itself. The default would allow every request.
-    let options = Options::new().name("site").store(Arc::new(cluster.clone())).on_store_error(OnStoreError::Local);
+    let options = Options::new().name("site").store(Arc::new(cluster.clone()));
     let limiter = options.open_str("sliding 1000/day")?;
     limiter.ready(Duration::from_secs(30)).await?;
     let app = Router::new().route("/", get(hello)).with_state(limiter);

@@ -17,7 +17,7 @@ const SHARED = 'import { redisThrough, shared } from "ratelimit-rs";\n';
 /** Serves a recipe on the failing store, with a limit of 2 a day in place of its first. */
 function serveRecipe(context, title, mode) {
   const code = changed(recipeOf(title), /"(sliding|bucket) .*?"/, '"sliding 2/day"');
-  const program = changed(configured(code), /store: .*\n.*"local"/, failing(mode));
+  const program = changed(configured(code), /store: ".*?"/, failing(mode));
   return paste(context, `import { redisThrough } from "ratelimit-rs";\n${program}`);
 }
 

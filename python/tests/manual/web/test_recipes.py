@@ -46,7 +46,7 @@ MIGRATING = "guides/migrating-python.md"
 def deployed(program: str, store: str, prefix: str | None = None) -> str:
     """Fills in the manual's configuration as a reader does, for proxies in 10.0.0.0/8."""
     program = program.replace("client_ip = by_ip()", 'client_ip = by_ip(trusted_proxies=["10.0.0.0/8"])')
-    program = program.replace("Limits(\n    key=client_ip,", f"Limits(\n    key=client_ip, prefix={prefix!r},")
+    program = program.replace("Limits(key=client_ip,", f"Limits(key=client_ip, prefix={prefix!r},")
     if prefix is not None:
         program = program.replace('prefix="staging"', f"prefix={prefix!r}")
     return program.replace("redis://localhost:6379", store)

@@ -112,16 +112,16 @@ def test_these_limits_send_no_headers(options: dict[str, Any]) -> None:
     assert (curl(app), served) == ("", [200] * 3)
 
 
-def test_a_store_that_is_down_leaves_only_the_policy(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_limiter_that_fails_open_leaves_only_the_policy(caplog: pytest.LogCaptureFixture) -> None:
     with dead_store() as url:
-        assert curl(limited(store=url)) == 'ratelimit-policy: "search";q=5;w=60\n' * 3
+        assert curl(limited(store=url, on_store_error="allow")) == 'ratelimit-policy: "search";q=5;w=60\n' * 3
         assert_quoted("cannot be used, so calls are allowed", caplog.text)
         assert re.search(r"failed +connection", cli("doctor", url))
 
 
 def test_the_local_fallback_counts_down(caplog: pytest.LogCaptureFixture) -> None:
     with dead_store() as url:
-        assert left(curl(limited(store=url, on_store_error="local"))) == [4, 3, 2]
+        assert left(curl(limited(store=url))) == [4, 3, 2]
     assert_quoted("so this process counts alone", caplog.text)
 
 
