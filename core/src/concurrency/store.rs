@@ -5,6 +5,7 @@ use crate::clock::Clock;
 use crate::driver::{LeaseAction, LeaseId, Query, Supervisor, Transport};
 use crate::hash::Seed;
 use crate::key::KeyRef;
+use crate::queue::late_timers::bounded_timer_ms;
 use alloc::sync::Arc;
 use core::sync::atomic::{AtomicUsize, Ordering};
 
@@ -94,9 +95,9 @@ impl Store {
     }
 
     /// Returns how long to sleep until [`now_ms`](Store::now_ms) has advanced by `wait_ms`, or `None` if the clock wakes
-    /// the caller.
+    /// the caller. A long sleep ends early, in case the machine is suspended.
     pub(super) fn timer_ms(&self, wait_ms: u64) -> Option<u64> {
-        self.test_clock().map_or(Some(wait_ms), |clock| clock.timer_ms(wait_ms))
+        self.test_clock().map_or(Some(bounded_timer_ms(wait_ms)), |clock| clock.timer_ms(wait_ms))
     }
 
     #[cfg(feature = "std")]

@@ -2,4 +2,5 @@
 
 mod exhaustion;
 mod fork;
+mod suspend;
 mod views;
