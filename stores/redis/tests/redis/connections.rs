@@ -12,6 +12,7 @@ use ratelimit_testkit::redis::Server;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
+use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 /// Returns why a limiter skips the server.
@@ -28,6 +29,24 @@ async fn no_call_is_lost_to_a_connection_that_the_server_has_closed() {
         assert_eq!(take(&counts, "ada").await, Ok(left));
         server.run("CLIENT KILL TYPE normal");
     }
+}
+
+#[tokio::test]
+#[ignore = "needs redis"]
+async fn no_timer_wakes_the_thread_after_the_last_reply() {
+    let server = Server::start("redis-server", &[]);
+    let counts = open(&server.url(), "idle", "100/360d");
+    let parks = || Handle::current().metrics().worker_park_count(0);
+    // Connecting adds wake-ups to the first rounds, but a timer would add one to each.
+    let mut fewest = u64::MAX;
+    for _ in 0..5 {
+        take(&counts, "ada").await.unwrap();
+        let before = parks();
+        // Not on a timer of the runtime, which wakes the thread more than once.
+        spawn_blocking(|| std::thread::sleep(Duration::from_millis(100))).await.unwrap();
+        fewest = fewest.min(parks() - before);
+    }
+    assert!(fewest <= 1, "the thread slept {fewest} times");
 }
 
 #[tokio::test]
