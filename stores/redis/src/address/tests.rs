@@ -50,6 +50,45 @@ fn tls_is_checked_unless_the_address_says_no() {
 }
 
 #[test]
+fn an_option_that_demands_tls_is_an_error_without_it() {
+    for (query, option) in [
+        ("ssl_cert_reqs=required", "ssl_cert_reqs=required"),
+        ("ssl_cert_reqs=CERT_REQUIRED", "ssl_cert_reqs=CERT_REQUIRED"),
+        ("sslmode=require", "sslmode=require"),
+        ("sslmode=verify-ca", "sslmode=verify-ca"),
+        ("tls=prefer&sslmode=verify-full", "sslmode=verify-full"),
+        ("ssl_ca_certs=/hidden.pem", "ssl_ca_certs"),
+        ("ssl_certfile=/hidden.pem&ssl_keyfile=/hidden.key", "ssl_certfile"),
+    ] {
+        for (scheme, form) in [("redis", ""), ("valkey", ""), ("redis", "+cluster"), ("redis", "+sentinel")] {
+            let url = format!("{scheme}{form}://:hidden@h/0?{query}");
+            let expected = format!(
+                "the address of the Redis server has {option}, but redis{form}:// does not use TLS; \
+                 write rediss{form}://, or remove that option"
+            );
+            assert_eq!(Address::parse(&url).map(drop).expect_err(&url).to_string(), expected);
+        }
+    }
+}
+
+#[test]
+fn other_tls_options_and_an_explicit_false_only_warn() {
+    for url in [
+        "redis://h?ssl_cert_reqs=none",
+        "redis://h?ssl_cert_reqs=optional",
+        "redis://h?sslmode=disable",
+        "redis://h?ssl_ca_certs=",
+        "redis://h?ssl=false&ssl_cert_reqs=required",
+        "redis://h?tls=disabled&ssl_ca_certs=/ca.pem",
+        "unix:///run/redis.sock?ssl_cert_reqs=required",
+    ] {
+        let address = parse(url);
+        assert!(address.tls.is_none() && address.warning.is_some(), "{url}");
+    }
+    assert!(parse("redis://h?ssl=true&ssl_cert_reqs=required").tls.is_some());
+}
+
+#[test]
 fn only_an_explicit_false_with_own_cas_skips_the_name() {
     for (query, checks_name, warns) in [
         ("ssl_check_hostname=False&ssl_ca_certs=Cargo.toml", false, false),
@@ -78,7 +117,7 @@ fn an_address_is_shown_without_its_secrets() {
 #[test]
 fn a_safety_option_without_effect_causes_a_warning() {
     for (url, part) in [
-        ("redis://h?TLS=true&sslmode=require", "does not use TLS and ignores TLS, sslmode;"),
+        ("redis://h?TLS=true&sslmode=prefer", "does not use TLS and ignores TLS, sslmode;"),
         ("unix:///run/redis.sock?tls=true", "does not use TLS and ignores tls;"),
         ("rediss://h?ssl_ca_path=/a&ssl_min_version=772", "ignores ssl_ca_path, ssl_min_version;"),
         ("rediss://h?ssl_ca_certs=Cargo.toml&ssl_cert_reqs=none", "ignores ssl_ca_certs;"),
