@@ -716,8 +716,9 @@ typedef struct {
   /** The length of `addresses` in bytes, without a NUL. */
   size_t addresses_length;
   /**
-   * The IP address and port on which this process listens; by default "127.0.0.1:7946". If the port is taken, a free
-   * one is used and announced to the peers.
+   * The IP address and port on which this process listens. If the port is taken, a free one is used and announced to
+   * the peers. It is required if a peer is neither a loopback address nor localhost; otherwise "127.0.0.1:7946" by
+   * default.
    */
   const char *listen;
   /** The length of `listen` in bytes, without a NUL. */

@@ -62,8 +62,8 @@ class Cluster(_ratelimit.Cluster):
         Args:
             addresses: The addresses where peers may listen, such as `["app-0.internal:7946", "app-1.internal:7946"]`.
                 The list may include this process.
-            listen: The IP address and port to listen on. If the port is taken, a free one is used. Defaults to
-                `"127.0.0.1:7946"`.
+            listen: The IP address and port to listen on. If the port is taken, a free one is used. It is required
+                if a peer is neither a loopback address nor `localhost`. Otherwise it defaults to `"127.0.0.1:7946"`.
             secret: At least 32 random bytes, the same in every process, which authenticate and encrypt connections.
                 Peers on other machines require a secret, a certificate or `insecure`.
             secret_file: The path of a file that contains `secret`. It is read once.

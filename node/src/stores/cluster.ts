@@ -6,7 +6,10 @@ import { native } from "../limiter/open.js";
 
 /** Options of `Cluster.join`. */
 export interface ClusterOptions {
-  /** The IP address and port that this process listens on. Defaults to `"127.0.0.1:7946"`. */
+  /**
+   * The IP address and port that this process listens on. It is required if a peer is neither a loopback address nor
+   * `localhost`. Otherwise it defaults to `"127.0.0.1:7946"`.
+   */
   readonly listen?: string | undefined;
   /**
    * A secret shared by all members, at least 32 random bytes, which authenticates and encrypts their connections.

@@ -20,11 +20,14 @@ const root = join(import.meta.dirname, "../../..");
 
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));
-const ports = { "127.0.0.1:6379": redis.url.replace("redis://", ""), "127.0.0.1:7946": `127.0.0.1:${await freePort()}` };
+const member = `127.0.0.1:${await freePort()}`;
 
-/** Replaces the addresses of a page by those of servers that this test has started. */
+/** Replaces the addresses of a page by those of this test's servers. A cluster has one member, on loopback. */
 function withPorts(text) {
-  return Object.entries(ports).reduce((text, [shown, used]) => text.replaceAll(shown, used), text);
+  return text
+    .replaceAll("127.0.0.1:6379", redis.url.replace("redis://", ""))
+    .replaceAll(/(app-\d\.internal|0\.0\.0\.0|127\.0\.0\.1):7946/g, member)
+    .replaceAll("/run/secret", "secret");
 }
 
 const KEEP_IMPORTS = { compilerOptions: { verbatimModuleSyntax: true } };
@@ -45,7 +48,7 @@ const folder = join(sdks, ".pages");
 mkdirSync(folder, { recursive: true });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-const { node, folder: installed } = await project({});
+const { node, folder: installed } = await project({ secret: "s".repeat(32) });
 for (const name of ["prom-client", "@prometheus-io", "@opentelemetry"]) symlinkSync(join(modules, name), join(installed, "node_modules", name));
 for (const name of ["@anthropic-ai", "axios", "openai"]) symlinkSync(join(sdks, name), join(installed, "node_modules", name));
 const run = (text) => node("--input-type=module", "--eval", addLongDeadlines(text));

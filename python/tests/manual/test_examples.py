@@ -11,7 +11,7 @@ from typing import Any
 
 import manual
 import pytest
-from conftest import PATIENCE_S
+from conftest import PATIENCE_S, free_port
 from django.conf import settings
 from extract_python import RECIPE_PAGES
 
@@ -90,6 +90,10 @@ def test_the_python_blocks_of_a_page_are_one_program_that_runs(
     # A page may set the level, which this restores after the test.
     caplog.set_level("NOTSET", "ratelimit")
     program = re.sub("redis://localhost:6379", lambda _: request.getfixturevalue("redis").url, PAGES[page])
+    # A cluster has one member, on loopback.
+    program = re.sub(r"(app-\d\.internal|0\.0\.0\.0):7946", f"127.0.0.1:{free_port()}", program)
+    Path("secret").write_text("s" * 32)
+    program = program.replace("/run/secret", "secret")
     program = re.sub(r"\.ready\((timeout=\d+)?\)", f".ready({PATIENCE_S})", program)
     # Ninja reads the settings at import.
     if "from ninja" in program and not settings.configured:

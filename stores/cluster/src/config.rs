@@ -5,11 +5,11 @@ use ratelimit_core::driver::without_password;
 use ratelimit_core::{DEFAULT_MAX_IDENTITIES, Field};
 use ratelimit_shared::OpenError;
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use tokio::runtime::Handle;
 
 /// The default listen address, at which the processes of one machine find each other.
-pub(crate) const DEFAULT_LISTEN: &str = "127.0.0.1:7946";
+const DEFAULT_LISTEN: &str = "127.0.0.1:7946";
 
 /// The configuration for joining a cluster: peers, listen address and authentication.
 ///
@@ -24,7 +24,7 @@ pub(crate) const DEFAULT_LISTEN: &str = "127.0.0.1:7946";
 #[derive(Clone)]
 pub struct ClusterConfig {
     pub(crate) addresses: Vec<String>,
-    pub(crate) listen: String,
+    pub(crate) listen: Option<String>,
     pub(crate) name: String,
     pub(crate) announce: Option<String>,
     pub(crate) secret: Option<Vec<u8>>,
@@ -37,9 +37,9 @@ pub struct ClusterConfig {
 
 impl fmt::Debug for ClusterConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ClusterConfig { addresses, listen, name, .. } = self;
+        let (ClusterConfig { addresses, name, .. }, listen) = (self, self.listen_or_default());
         let mut shown = f.debug_struct("ClusterConfig");
-        shown.field("addresses", addresses).field("listen", listen).field("name", name).finish_non_exhaustive()
+        shown.field("addresses", addresses).field("listen", &listen).field("name", name).finish_non_exhaustive()
     }
 }
 
@@ -50,7 +50,7 @@ impl ClusterConfig {
     pub fn new<A: Into<String>>(addresses: impl IntoIterator<Item = A>) -> ClusterConfig {
         ClusterConfig {
             addresses: addresses.into_iter().map(Into::into).collect(),
-            listen: DEFAULT_LISTEN.into(),
+            listen: None,
             name: "default".into(),
             announce: None,
             secret: None,
@@ -62,11 +62,13 @@ impl ClusterConfig {
         }
     }
 
-    /// Sets the IP address and port to listen on. Default: `127.0.0.1:7946`. If the port is taken, the process picks a
-    /// free one and announces it to its peers.
+    /// Sets the IP address and port to listen on. If the port is taken, the process picks a free one and announces it to
+    /// its peers.
+    ///
+    /// It is required if a peer is neither a loopback address nor `localhost`. Default otherwise: `127.0.0.1:7946`.
     #[must_use]
     pub fn listen(mut self, address: impl Into<String>) -> ClusterConfig {
-        self.listen = address.into();
+        self.listen = Some(address.into());
         self
     }
 
@@ -138,7 +140,7 @@ impl ClusterConfig {
     pub(crate) fn check(&self) -> Result<(SocketAddr, Option<SocketAddr>, Option<Tls>), OpenError> {
         let invalid = |text: String| Err(OpenError::Address(text));
         Field::MaxIdentities.judge(self.max_identities)?;
-        let (listen, announce) = (ip("listen", &self.listen)?, self.announce.as_deref());
+        let (listen, announce) = (ip("listen", self.listen_or_default())?, self.announce.as_deref());
         let announce = announce.map(|address| ip("announce", address)).transpose()?;
         if self.name.is_empty() || self.name.len() > 256 {
             return invalid(format!("name has {} bytes; write 1 to 256, such as \"shop\"", self.name.len()));
@@ -160,6 +162,7 @@ impl ClusterConfig {
             (None, None) => None,
         };
         if tls.is_some() || self.insecure {
+            self.require_listen()?;
             return Ok((listen, announce, tls));
         }
         let help = "without a secret only addresses of this machine are allowed, such as 127.0.0.1:7946; \
@@ -176,6 +179,29 @@ impl ClusterConfig {
             None => Ok((listen, announce, tls)),
         }
     }
+
+    fn listen_or_default(&self) -> &str {
+        self.listen.as_deref().unwrap_or(DEFAULT_LISTEN)
+    }
+
+    /// Other machines cannot reach the default address, so each would allow the full limit. Names are not resolved,
+    /// because the result could change after the start.
+    fn require_listen(&self) -> Result<(), OpenError> {
+        match self.addresses.iter().find(|address| !is_loopback(address)) {
+            Some(address) if self.listen.is_none() => Err(OpenError::Address(format!(
+                "listen is not set, but addresses contains {:?}, and other machines cannot reach the default; \
+                 set listen to \"0.0.0.0:7946\", or to {DEFAULT_LISTEN:?} if no other machine connects to this one",
+                without_password(address)
+            ))),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Returns whether the host of a peer is a loopback address or `localhost`.
+fn is_loopback(address: &str) -> bool {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+    host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok_and(|ip| ip.to_canonical().is_loopback())
 }
 
 /// Reads an IP address with a port. The name `localhost` is allowed.
@@ -207,10 +233,32 @@ mod tests {
         );
         let far = ClusterConfig::new(["192.0.2.1:7946"]);
         assert!(error(&far).starts_with("addresses contains 192.0.2.1:7946, but without a secret"));
-        for config in [listen, far] {
+        for config in [listen, far.listen("0.0.0.0:7946")] {
             config.clone().insecure(true).check().unwrap();
             config.secret(SECRET).check().unwrap();
         }
+    }
+
+    #[test]
+    fn a_peer_that_may_be_another_machine_needs_listen() {
+        let allow_others = |config: ClusterConfig| [config.clone().secret(SECRET), config.insecure(true)];
+        for peer in ["192.0.2.1:7946", "[2001:db8::1]:7946", "app-0.internal:7946", "localhost.example:7946"] {
+            for config in allow_others(ClusterConfig::new(["localhost:7946", peer])) {
+                let expected = format!(
+                    "listen is not set, but addresses contains \"{peer}\", and other machines cannot reach the default; \
+                     set listen to \"0.0.0.0:7946\", or to \"127.0.0.1:7946\" if no other machine connects to this one"
+                );
+                assert_eq!(error(&config), expected);
+                config.clone().listen("0.0.0.0:7946").check().unwrap();
+                config.listen("127.0.0.1:7946").check().unwrap();
+            }
+        }
+        let near = ["127.0.0.2:1", "[::1]:1", "[::ffff:127.0.0.1]:1", "localhost:1", "LOCALHOST:1"];
+        for config in allow_others(ClusterConfig::new(near)) {
+            assert_eq!(config.check().unwrap().0.to_string(), "127.0.0.1:7946");
+        }
+        let url = error(&ClusterConfig::new(["redis://:hidden@cache:6379"]).secret(SECRET));
+        assert!(url.starts_with("listen is not set") && !url.contains("hidden"), "{url}");
     }
 
     #[test]

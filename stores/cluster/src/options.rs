@@ -63,7 +63,7 @@ impl ClusterConfig {
         let invalid = |right: &str| OpenError::Address(format!("{name} is {shown:?}; write {right}"));
         let text = || std::str::from_utf8(value).map_err(|_| invalid("text in UTF-8"));
         match name {
-            "listen" => self.listen = text()?.into(),
+            "listen" => self.listen = Some(text()?.into()),
             "name" => self.name = text()?.into(),
             "announce" => self.announce = Some(text()?.into()),
             "secret" => self.secret = Some(value.into()),
@@ -120,7 +120,10 @@ mod tests {
                        &insecure=true&max_identities=5&cert=c&key=k&ca=a";
         let config = ClusterConfig::from_address(address).unwrap();
         assert_eq!(config.addresses, ["a:1", "[::1]:2"]);
-        assert_eq!([config.listen, config.name, config.announce.unwrap()], ["0.0.0.0:3", "my shop", "192.0.2.1:4"]);
+        assert_eq!(
+            [config.listen.unwrap(), config.name, config.announce.unwrap()],
+            ["0.0.0.0:3", "my shop", "192.0.2.1:4"]
+        );
         assert_eq!(config.secret.unwrap(), b"a+&\xff==");
         assert_eq!((config.insecure, config.max_identities), (true, 5));
         let files = config.certificates.unwrap();
