@@ -88,18 +88,19 @@ fn a_limit_is_written_each_hour_even_if_it_is_opened_for_each_call() {
 #[test]
 fn of_many_closed_limits_only_those_of_the_last_minute_all_stay_in_memory() {
     let now_ms = ratelimit_shared::now_ms();
-    // Returns how many of 200 limits are still known after they were written and closed.
+    // Returns how many of 20,000 limits are still known after they were written and closed.
     let known = |name, written_ms| {
-        let limits = || (1..=200).map(|limit| open(name, &format!("{limit}/day")));
+        let limits = || (1..=20_000).map(|number| open(&format!("{name} {number}"), OLD));
         for recorder in limits() {
             assert!(recorder.begin_write(written_ms));
             recorder.end_write(true, written_ms);
         }
         limits().filter(|recorder| !recorder.begin_write(now_ms)).count()
     };
-    assert!(known("closed long ago", now_ms - 60_000) <= 65);
+    // Each of 256 shards keeps up to 65.
+    assert!(known("closed long ago", now_ms - 60_000) <= 256 * 65);
     // A time that is ahead stays recent however slowly the test runs.
-    assert_eq!(known("closed lately", now_ms + HOUR_MS), 200);
+    assert_eq!(known("closed lately", now_ms + HOUR_MS), 20_000);
 }
 
 /// Opens the limits `a` to `d` in a store, and writes their entries in that order. Their slots are 0 to 3.
