@@ -6,6 +6,7 @@
 mod audit;
 mod format;
 mod recorder;
+mod shards;
 mod warning;
 
 pub use audit::{Audit, Sample};

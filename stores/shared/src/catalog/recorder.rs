@@ -3,13 +3,12 @@
 //! It takes no locks, so the child of a fork goes on with its parent's knowledge.
 
 use super::format::Entry;
+use super::shards::{SHARDS, StringSet, shard_index};
 use super::{HOUR_MS, warning};
 use crate::clock::{now_ms, wall_clock_ms};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use ratelimit_core::Policy;
 use ratelimit_core::concurrency::lease_ms_of;
-use std::collections::BTreeSet;
-use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU32, AtomicU64, AtomicUsize};
@@ -23,33 +22,28 @@ const MAX_RETRY_MS: u64 = 60_000;
 const LOST_MS: u64 = 60_000;
 /// How many views of a limit are remembered.
 const MAX_VIEWS: usize = 64;
-/// Opening a limit copies one shard.
-const SHARDS: usize = 256;
 /// Above this many limits, a shard keeps a closed one for only [`CROWDED_MS`] after its write, instead of until the next.
 const CROWDED_LIMITS: usize = 64;
 const CROWDED_MS: u64 = 60_000;
 
 type Shard = ArcSwapOption<Vec<Arc<KnownLimit>>>;
 
-/// Sharded by name. A limit stays after it is closed, so that a program that opens it per request writes no more often.
+/// A limit stays after it is closed, so that a program that opens it per request writes no more often.
 static LIMITS: [Shard; SHARDS] = [const { ArcSwapOption::const_empty() }; SHARDS];
-static SEVERAL_POLICIES: ArcSwapOption<BTreeSet<String>> = ArcSwapOption::const_empty();
+static SEVERAL_POLICIES: StringSet = StringSet::new();
+/// Each name that has had its warning, with its store.
+static WARNED: StringSet = StringSet::new();
 static SEQUENCE: AtomicU64 = AtomicU64::new(1);
 
 /// Declares that this process uses several policy strings under a name on purpose, as a plan function does.
 pub fn expect_several_policies(name: &str) {
-    if !expects_several_policies(name) {
-        SEVERAL_POLICIES.rcu(|names| {
-            let known = names.iter().flat_map(|names| names.iter().cloned());
-            Some(Arc::new(known.chain([name.to_owned()]).collect()))
-        });
-    }
+    SEVERAL_POLICIES.insert(name);
 }
 
 /// Returns whether [`expect_several_policies`] was called for a name.
 #[must_use]
 pub fn expects_several_policies(name: &str) -> bool {
-    SEVERAL_POLICIES.load().as_ref().is_some_and(|names| names.contains(name))
+    SEVERAL_POLICIES.contains(name)
 }
 
 /// Returns whether an entry with a server's time counts as written. One with a wrong time may look expired, so it is
@@ -87,7 +81,6 @@ pub(super) struct KnownLimit {
     /// The first read of the catalog. Later ones would tell the old processes of a deployment about the new ones.
     found: ArcSwapOption<Found>,
     is_reviewed: AtomicBool,
-    has_warned: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -102,17 +95,16 @@ impl KnownLimit {
     }
 
     fn is_needed(&self) -> bool {
-        self.is_open() || self.has_warned.load(SeqCst) || now_ms() < self.due_ms.load(SeqCst)
+        self.is_open() || now_ms() < self.due_ms.load(SeqCst)
     }
 
     /// Returns whether forgetting it costs no more than a write that comes early.
     fn is_expendable(&self, now_ms: u64) -> bool {
-        let is_unused = !self.is_open() && !self.has_warned.load(SeqCst);
-        is_unused && self.is_written(now_ms) && self.due_ms.load(SeqCst) + CROWDED_MS <= now_ms + REWRITE_MS
+        !self.is_open() && self.is_written(now_ms) && self.due_ms.load(SeqCst) + CROWDED_MS <= now_ms + REWRITE_MS
     }
 
-    fn has_name(&self, store: &str, name: &str) -> bool {
-        self.name == name && self.store == store
+    fn is(&self, store: &str, name: &str, policies: &[Policy]) -> bool {
+        self.name == name && self.store == store && self.policies == policies
     }
 
     /// Returns whether the process relies on the entry being in the store.
@@ -137,10 +129,14 @@ pub(super) fn limits_in(store: &str) -> Vec<Arc<KnownLimit>> {
     found
 }
 
-fn shard(name: &str) -> &'static Shard {
-    let mut hasher = DefaultHasher::new();
-    hasher.write(name.as_bytes());
-    &LIMITS[usize::from(hasher.finish().to_le_bytes()[0]) % SHARDS]
+/// Opening a limit copies its shard, so the many limits of one name or store must not share one.
+fn shard(store: &str, name: &str, policies: &[Policy]) -> &'static Shard {
+    &LIMITS[shard_index((store, name, policies))]
+}
+
+fn is_open(store: &str, name: &str, policies: &[Policy]) -> bool {
+    let limits = shard(store, name, policies).load();
+    limits.iter().flat_map(|limits| limits.iter()).any(|limit| limit.is(store, name, policies) && limit.is_open())
 }
 
 fn needed(limits: &Option<Arc<Vec<Arc<KnownLimit>>>>) -> Vec<Arc<KnownLimit>> {
@@ -157,12 +153,12 @@ impl Recorder {
     /// Marks a limit as open in this process until the recorder is dropped. `store` is the store's description.
     #[must_use]
     pub fn new(store: &str, name: &str, policies: &[Policy]) -> Recorder {
-        let is_same = |limit: &&Arc<KnownLimit>| limit.has_name(store, name) && limit.policies == policies;
+        let is_same = |limit: &&Arc<KnownLimit>| limit.is(store, name, policies);
         let (store_text, name_text) = (store.to_owned(), name.to_owned());
         let new = KnownLimit { store: store_text, name: name_text, policies: policies.into(), ..KnownLimit::default() };
         new.recorders.store(1, SeqCst);
         let (new, mut known) = (Arc::new(new), None);
-        shard(name).rcu(|limits| {
+        shard(store, name, policies).rcu(|limits| {
             let mut limits = needed(limits);
             known = limits.iter().find(is_same).cloned();
             limits.extend(known.is_none().then(|| Arc::clone(&new)));
@@ -246,27 +242,22 @@ impl Recorder {
     }
 
     fn review(&self, Found { entries, store_now_ms }: &Found) -> Option<String> {
-        let KnownLimit { store, name, policies: own, views, has_warned, .. } = &*self.0;
+        let KnownLimit { store, name, policies: own, views, .. } = &*self.0;
         // Leases are no quota, and a concurrency limit may have the name of a rate limit.
         if lease_ms_of(own).is_some() {
             return None;
         }
         let entries = || entries.iter().filter(|entry| lease_ms_of(&entry.policies).is_none());
-        let (limits, views) = (shard(name).load(), views.load());
-        let siblings = || limits.iter().flat_map(|limits| limits.iter()).filter(|limit| limit.has_name(store, name));
+        let views = views.load();
         // Under a new policy string, a view with the old one is only some customer's plan, and repairs nothing.
         let is_new = entries().all(|entry| entry.policies != *own);
-        let is_open = |other: &Vec<Policy>| {
-            other == own
-                || (!is_new && views.contains(other))
-                || siblings().any(|limit| limit.policies == *other && limit.is_open())
-        };
-        let others = entries().filter(|entry| !is_open(&entry.policies) && warning::matters(entry, *store_now_ms));
+        let is_used =
+            |other: &Vec<Policy>| other == own || (!is_new && views.contains(other)) || is_open(store, name, other);
+        let others = entries().filter(|entry| !is_used(&entry.policies) && warning::matters(entry, *store_now_ms));
         let others = Vec::from_iter(others.map(|entry| &entry.policies[..]));
-        if others.is_empty() || expects_several_policies(name) || siblings().any(|it| it.has_warned.load(SeqCst)) {
+        if others.is_empty() || expects_several_policies(name) || !WARNED.insert(&format!("{name:?} {store}")) {
             return None;
         }
-        has_warned.store(true, SeqCst);
         // Entries have only their last use, so only the process that adds the second one has a hint of the order.
         Some(warning::text(own, &others, (entries().count() == 1).then_some(others[0])))
     }
@@ -277,7 +268,21 @@ impl Drop for Recorder {
         self.0.recorders.fetch_sub(1, SeqCst);
         if !self.0.is_needed() {
             // Otherwise valgrind reports the limit as a leak.
-            shard(&self.0.name).rcu(|limits| Some(Arc::new(needed(limits))).filter(|limits| !limits.is_empty()));
+            shard(self.store(), self.name(), self.policies())
+                .rcu(|limits| Some(Arc::new(needed(limits))).filter(|limits| !limits.is_empty()));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{LIMITS, Policy, Recorder};
+
+    #[test]
+    fn opening_a_limit_copies_few_of_the_others_of_its_name() {
+        let open = |limit| Recorder::new("store", "api", &Policy::parse_stack(&format!("{limit}/hour")).unwrap());
+        let _open = Vec::from_iter((1..=2_000).map(open));
+        let largest = LIMITS.iter().filter_map(|shard| Some(shard.load_full()?.len())).max().unwrap();
+        assert!(largest < 50, "a shard has {largest} limits");
     }
 }
