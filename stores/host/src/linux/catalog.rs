@@ -6,6 +6,7 @@
 use super::layout::{STATE_AT, State};
 use super::names;
 use super::open::undo_umask;
+use ratelimit_core::Policy;
 use ratelimit_shared::catalog::{Catalog, Entry, Recorder, is_future, updated};
 use ratelimit_shared::{above_standard_streams, identity, wall_clock_ms};
 use rustix::fs::{FlockOperation, flock};
@@ -44,6 +45,12 @@ pub(crate) fn record(directory: &Path, recorder: &Recorder) {
 /// If the catalog exists, but cannot be read.
 pub fn read(directory: &Path, name: &str) -> io::Result<Vec<Entry>> {
     Ok(Catalog::entries_of(read_file(directory, &directory.join(names::catalog(name)))?, name))
+}
+
+/// Returns whether a limit has been opened in the directory before.
+pub(crate) fn has_entry(directory: &Path, name: &str, policies: &[Policy]) -> bool {
+    let bytes = read_bytes(&directory.join(names::catalog(name))).unwrap_or_default();
+    Catalog::entries_of(Catalog::parse(&bytes), name).iter().any(|entry| entry.policies == policies)
 }
 
 /// Returns the catalogs of all names, in no order.

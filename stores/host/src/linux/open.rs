@@ -7,10 +7,11 @@ pub(crate) mod inspect;
 mod tests;
 
 use super::boot::{BootId, has_boot_time};
+use super::catalog;
 use super::layout::{SLOTS_AT, START_BYTES, Start, State, VERSION};
 use super::map::{LOCK_KIND, Map};
 use super::names::{stem, warn_of_other_policies};
-use super::prepare::prepare;
+use super::prepare::{prepare, warn_of_truncation};
 use ratelimit_core::Records;
 use ratelimit_core::driver::ignored_cap_warning;
 use ratelimit_shared::{OpenError, Warner, above_standard_streams, identity};
@@ -89,6 +90,7 @@ fn this_process(identity: [u8; 32]) -> io::Result<Start> {
 fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map, OpenError> {
     let began = Instant::now();
     let options = OpenOptions::new().read(true).write(true).create(request.creates).truncate(false).mode(0o600).clone();
+    let was_empty = fs::metadata(path).is_ok_and(|metadata| metadata.len() == 0);
     loop {
         let file = above_standard_streams(|| options.open(path)).map_err(io_error("open", path))?;
         let tries = |operation| match flock(&file, operation) {
@@ -108,6 +110,10 @@ fn open_file(path: &Path, this: Start, request: &OpenRequest<'_>) -> Result<Map,
             let found = read_start(path, &file, &this)?;
             if found.is_none() {
                 undo_umask(file.metadata(), 0o600, |mode| file.set_permissions(mode));
+                // A file that another process has just created is empty too, but is not in the catalog yet.
+                if was_empty && catalog::has_entry(request.folder, request.name, request.records.policies()) {
+                    warn_of_truncation(path, 0, request);
+                }
             }
             let map = prepare(path, file, found, this, request)?;
             if flock(map.file(), FlockOperation::NonBlockingLockShared).is_ok() {

@@ -3,7 +3,7 @@
 
 use super::boot::BootId;
 use super::clock::boot_ms;
-use super::layout::{KEY, SLOT_BYTES, SLOTS_AT, STATE_AT, Start, State};
+use super::layout::{KEY, SLOT_BYTES, SLOTS_AT, STATE_AT, Start, State, bytes_of};
 use super::lock_wait::LockWait;
 use super::map::{Locked, Map};
 use super::open::{OpenRequest, io_error};
@@ -20,7 +20,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::Duration;
 
-/// Prepares a file for use. `found` is its header, or `None` if it is new.
+/// Prepares a file for use, and warns if it was truncated. `found` is its header, or `None` if it is new.
 pub(crate) fn prepare(
     path: &Path,
     file: File,
@@ -29,6 +29,12 @@ pub(crate) fn prepare(
     request: &OpenRequest<'_>,
 ) -> Result<Map, OpenError> {
     let length = file.metadata().map_err(io_error("read", path))?.len();
+    let is_truncated = found.is_some() && length < needed_bytes(&file);
+    if is_truncated {
+        warn_of_truncation(path, length, request);
+    }
+    // Without a slot for a key, nothing is left to keep.
+    let found = if is_truncated && length < bytes_of(2) { None } else { found };
     let stored = u32::try_from(length.saturating_sub(SLOTS_AT as u64) / SLOT_BYTES as u64).unwrap_or(u32::MAX);
     let slots = if found.is_some() { stored.max(2) } else { FIRST_SLOTS };
     // A process can have died while it prepared a new file.
@@ -38,6 +44,21 @@ pub(crate) fn prepare(
         return Err(io_error("get room for", path)(error));
     }
     prepare_content(path, file, slots, found, this, request).map_err(io_error("prepare", path))
+}
+
+/// Returns the length up to the last slot that the file has used. If its state is cut off too, that of the header.
+fn needed_bytes(file: &File) -> u64 {
+    let mut used = [0; 4];
+    let result = file.read_exact_at(&mut used, (STATE_AT + offset_of!(State, used)) as u64);
+    bytes_of(result.map_or(0, |()| u32::from_le_bytes(used)).into())
+}
+
+pub(crate) fn warn_of_truncation(path: &Path, length: u64, request: &OpenRequest<'_>) {
+    request.warner.warn(&format!(
+        "{} was truncated to {length} bytes, so the keys beyond that have lost their counters and blocks; \
+         find out what changed the file",
+        path.display()
+    ));
 }
 
 fn prepare_content(

@@ -140,6 +140,48 @@ fn a_damaged_file_ends_no_process_and_keeps_whole_keys() {
     }
 }
 
+/// Opens a limit, and returns its number of keys and its warnings.
+fn keys_and_warnings(folder: &Path) -> (u64, Vec<String>) {
+    let (sender, warnings) = mpsc::channel();
+    let options = options(folder, "test").on_warning(move |text| sender.send(text.to_owned()).unwrap());
+    let limiter = options.open_str(BUCKET).unwrap();
+    (limiter.len(), warnings.try_iter().collect())
+}
+
+#[test]
+fn a_truncated_file_keeps_its_whole_keys_and_is_reported_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let limiter = open(folder.path(), BUCKET, 100);
+    (0..50).for_each(|key| assert!(limiter.allow(format!("key-{key}"))));
+    drop(limiter);
+    let path = file(folder.path());
+    let good = fs::read(&path).unwrap();
+    // The header has 4,096 bytes, and a slot 128. The first slot is never used.
+    let end_of = |keys: usize| 4_096 + 128 * (keys + 1);
+    for (length, kept) in
+        [(0, 0), (80, 0), (300, 0), (4_096, 0), (end_of(1) - 1, 0), (end_of(1), 1), (end_of(50) - 1, 49)]
+    {
+        fs::write(&path, &good[..length]).unwrap();
+        let (keys, warnings) = keys_and_warnings(folder.path());
+        let says = format!("{} was truncated to {length} bytes, so ", path.display());
+        assert!(warnings.len() == 1 && warnings[0].starts_with(&says), "{length}: {warnings:?}");
+        assert_eq!((keys, keys_and_warnings(folder.path())), (kept, (kept, vec![])), "{length}");
+    }
+    fs::write(&path, &good[..end_of(50)]).unwrap();
+    assert_eq!(keys_and_warnings(folder.path()), (50, vec![]), "only free slots are missing");
+}
+
+#[test]
+fn a_new_file_is_not_reported_as_truncated() {
+    let (folder, file) = used_folder();
+    fs::remove_file(&file).unwrap();
+    assert_eq!(keys_and_warnings(folder.path()), (0, vec![]));
+    // As if another process had just created it.
+    let other = tempfile::tempdir().unwrap();
+    File::create(other.path().join(file.file_name().unwrap())).unwrap();
+    assert_eq!(keys_and_warnings(other.path()), (0, vec![]));
+}
+
 /// Such a file is not checked when it is opened, so the calls meet the damage.
 #[test]
 fn damage_to_any_word_leaves_the_file_usable() {
