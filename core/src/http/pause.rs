@@ -2,7 +2,7 @@
 
 use super::date::{SECOND_MS, duration_ms, ends_with_weekday, http_date_ms, rfc_3339_ms, scaled};
 use super::header::trim;
-use super::vendors::{BUCKETS, Bucket, Unit, WINDOWS};
+use super::vendors::{BUCKETS, Bucket, GITHUB, Unit, WINDOWS};
 use crate::error::Field;
 
 /// The default for the longest pause of a paced client: one hour.
@@ -25,7 +25,7 @@ const BLANKS: &[u8] = b" \t";
 /// 4. An exhausted window in `RateLimit`, `RateLimit-*`, `X-RateLimit-*` or `X-Rate-Limit-*`: its reset. Unless the
 ///    status is 403 or 429, a reset of up to one second is ignored. A window with a limit of 0 or -1 has no quota,
 ///    as at Brave Search and Tyk, and is ignored unless it is the only one in a 403 or 429.
-/// 5. Status 429: one second.
+/// 5. Status 429: one second, or one minute if the response has GitHub's `X-GitHub-Request-Id`.
 ///
 /// Under rules 3 and 4, a 403 or 429 pauses for at least a second.
 ///
@@ -41,7 +41,7 @@ pub fn pause_ms(status: u16, headers: &[(&[u8], &[u8])], now_ms: u64, max_pause_
 }
 
 /// Like [`pause_ms`], for a client that backs off: `backoff_ms`, held between a second and a minute, replaces the second
-/// for which a 429 pauses.
+/// for which a 429 pauses. GitHub's minute grows by the same factor.
 #[doc(hidden)]
 #[must_use]
 pub fn pause_with_backoff_ms(
@@ -54,11 +54,12 @@ pub fn pause_with_backoff_ms(
     let mut response = Response { status, headers, now_ms };
     response.now_ms = response.date_ms("date").unwrap_or(now_ms);
     let least_ms = if status == 429 { backoff_ms.clamp(SECOND_MS, 60 * SECOND_MS) } else { 0 };
+    let unstated_ms = if response.lines(GITHUB).next().is_some() { 60 * least_ms } else { least_ms };
     let ms = (response.retry_after_ms())
         .or_else(|| (status != 429 && response.number("age", 1) > Some(0)).then_some(0))
         .or_else(|| Some(BUCKETS.iter().filter_map(|bucket| response.refill_ms(bucket)).max()?.max(least_ms)))
         .or_else(|| response.window_reset_ms())
-        .unwrap_or(least_ms);
+        .unwrap_or(unstated_ms);
     ms.min(max_pause_ms).min(Field::WindowMs.max())
 }
 

@@ -10,6 +10,10 @@ pub(super) const WINDOWS: [[&str; 3]; 3] = [
     ["x-rate-limit-limit", "x-rate-limit-remaining", "x-rate-limit-reset"],
 ];
 
+/// The header that marks a response as GitHub's. Its "Best practices for using the REST API" ask for at least a minute
+/// after a denial that states no wait, and for exponentially longer waits after further ones.
+pub(super) const GITHUB: &str = "x-github-request-id";
+
 /// The headers of a quota that refills continuously. Its reset is the time until it is full.
 pub(super) struct Bucket {
     pub unit: Unit,

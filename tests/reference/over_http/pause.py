@@ -49,6 +49,9 @@ def pause_ms(status, headers, now_ms, max_pause_ms, backoff_ms):
         pause = max(*buckets, least, floor)
     elif windows:
         pause = max(*windows, floor)
+    elif "x-github-request-id" in lines:
+        # GitHub's back-off counts in minutes instead of seconds.
+        pause = 60 * least
     else:
         pause = least
     return min(pause, max_pause_ms, LONGEST_MS)

@@ -26,6 +26,7 @@ def cases():
     yield from durations()
     yield from buckets()
     yield from backoff()
+    yield from github()
     yield from cached()
     yield from group("plain", "Only a 429 pauses without a header.", (429, 1000), (200, 0), (403, 0), (503, 0))
     why = "A pause is never longer than max_pause_ms."
@@ -336,6 +337,24 @@ def backoff():
     why = "The back-off is between a second and a minute."
     yield from group("least-backoff", why, (429, 1000), backoff_ms=0)
     yield from group("most-backoff", why, (429, 60_000), backoff_ms=64_000)
+
+
+def github():
+    mark = "X-GitHub-Request-Id: C0DE:1F2E:3D4C5B:6A7988:6553F100"
+    reset = f"X-RateLimit-Reset: {NOW_S + 20}"
+    yield from group(
+        "github",
+        "GitHub asks for a minute after a 429 that states no wait. Its 403 can also be a missing permission.",
+        (429, mark, 60_000),
+        (429, mark, "X-RateLimit-Remaining: 14", reset, 60_000),
+        (429, mark, "X-RateLimit-Remaining: 0", reset, 20_000),
+        (429, mark, "Retry-After: 7", 7000),
+        (403, mark, "X-RateLimit-Remaining: 14", reset, 0),
+        (200, mark, 0),
+    )
+    why = "GitHub asks for exponentially longer waits, so its minute doubles with the back-off, up to an hour."
+    yield from group("github-backoff", why, (429, mark, 240_000), backoff_ms=4000)
+    yield from group("github-most-backoff", why, (429, mark, HOUR), backoff_ms=64_000, max_pause_ms=YEAR)
 
 
 def cached():
