@@ -210,6 +210,16 @@ impl Lease {
         lease.renew_on(loop_id, max_in_flight).map(PendingCall::unpolled)
     }
 
+    /// Warns that no thread could be started for the call of `renew`.
+    fn warn_of_missing_thread(&self, cause: &str) {
+        // Outside the lock, because a warning runs Python code. Nobody else has the lease yet.
+        let held = self.lock().take();
+        if let Some(Held::ThroughClient(lease)) = &held {
+            lease.warn_of_missing_thread(&cause);
+        }
+        *self.lock() = held;
+    }
+
     fn release(&self, py: Python<'_>) -> ResultOrPending {
         // Released outside the lock, because a warning runs Python code.
         let held = self.lock().take();

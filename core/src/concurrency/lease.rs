@@ -11,8 +11,12 @@ use crate::decision::{DecidedBy, Decision};
 use crate::driver::Call;
 use crate::key::{AsKey, KeyRef, OwnedKey};
 use crate::sync::Lock;
+use alloc::format;
 use alloc::sync::Arc;
 use core::{fmt, mem};
+
+/// The minimum interval between two warnings about a missing thread.
+const REPEAT_MS: u64 = 60_000;
 
 /// A held place. Dropping it starts the release. In the child of a fork it does nothing.
 pub struct Lease {
@@ -76,6 +80,18 @@ impl Lease {
     pub fn renew_alone(&self) -> Option<Call<()>> {
         let claim = self.claim.as_ref()?;
         self.renew_in(&Schedule::for_one_lease(), claim, LASTING_LOOP, 1)
+    }
+
+    /// Warns that no thread could be started for the call that [`Lease::renew`] has returned.
+    pub fn warn_of_missing_thread(&self, cause: &dyn fmt::Display) {
+        let Pool { store, thread_warnings, .. } = &*self.pool;
+        if thread_warnings.allows(store.steady_ms(), REPEAT_MS) {
+            (store.wide.settings().warn)(&format!(
+                "the leases of {:?} are not renewed ({cause}), so they can expire while their jobs run; \
+                 raise the process's limit on threads or memory",
+                store.wide.name()
+            ));
+        }
     }
 
     fn renew_in(

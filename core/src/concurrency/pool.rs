@@ -4,6 +4,7 @@ use super::ledger::Ledger;
 use super::release::Releaser;
 use super::schedule::Schedule;
 use super::store::Store;
+use crate::driver::Throttle;
 use alloc::sync::Arc;
 
 pub(super) struct Pool {
@@ -12,6 +13,7 @@ pub(super) struct Pool {
     pub(super) ledger: Arc<Ledger>,
     pub(super) schedule: Arc<Schedule>,
     pub(super) releaser: Releaser,
+    pub(super) thread_warnings: Throttle,
 }
 
 impl Pool {
@@ -21,6 +23,6 @@ impl Pool {
         store.wake_on_clock_steps(&ledger);
         let schedule = Arc::default();
         let releaser = Releaser::new(&store, &schedule);
-        Pool { store, ledger, schedule, releaser }
+        Pool { store, ledger, schedule, releaser, thread_warnings: Throttle::default() }
     }
 }

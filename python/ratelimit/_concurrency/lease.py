@@ -55,7 +55,11 @@ class ClientLease(Lease):
         loop_id = 0 if self._loop is None else tasks.current().loop_id
         # A quarter of the client's connections stays free for acquires and releases.
         if renewer := native.renew(loop_id, client._max_concurrency * 3 // 4):
-            self._in_background(lambda: renewer, finish if isinstance(client, SwapStore) else finish_in_parallel)
+            try:
+                self._in_background(lambda: renewer, finish if isinstance(client, SwapStore) else finish_in_parallel)
+            except RuntimeError as error:
+                # The limit's next lease tries again for all.
+                native.warn_of_missing_thread(str(error))
 
     def release(self) -> None:
         if self._loop is None:
@@ -77,7 +81,9 @@ class ClientLease(Lease):
         # Not on this thread: a finalizer can interrupt the client while it holds a lock.
         if self._is_held and not sys.is_finalizing():
             self._is_held = False
-            self._in_background(self._native.release, finish)
+            # Without a thread or a loop, the lease expires.
+            with suppress(RuntimeError):
+                self._in_background(self._native.release, finish)
 
     __del__ = abandon
 
@@ -88,12 +94,10 @@ class ClientLease(Lease):
         def start_task() -> None:
             tasks.current().start(tasks.finish, begin(), stores)
 
-        # Without a thread or a loop, the lease expires.
-        with suppress(RuntimeError):
-            if loop is None:
-                start_thread(lambda: drive(begin(), stores))
-            else:
-                Context().run(getattr(loop, "run_sync_soon", None) or loop.call_soon_threadsafe, start_task)
+        if loop is None:
+            start_thread(lambda: drive(begin(), stores))
+        else:
+            Context().run(getattr(loop, "run_sync_soon", None) or loop.call_soon_threadsafe, start_task)
 
 
 class SwapLease(ClientLease):

@@ -4,13 +4,16 @@ use crate::concurrency::Concurrency;
 use crate::pending::Pending;
 use ratelimit_core::driver::{Call, CallError};
 use ratelimit_core::{AsKey, Decision, KeyRef, concurrency};
-use ratelimit_shared::RuntimeThread;
+use ratelimit_shared::{RuntimeThread, runtime};
 use std::fmt;
 use std::time::Duration;
 use tokio::runtime::Builder;
+use tokio::time::sleep;
 
 /// A thread of its own, because a renewal can wait for a file's lock or run the user's warning callback.
 static RENEWALS: RuntimeThread = RuntimeThread::new("ratelimit-lease", Builder::enable_time);
+/// The pause between two attempts to start that thread.
+const RETRY: Duration = Duration::from_millis(100);
 
 /// A place in a [`Concurrency`] limit. Dropping it frees the place, without waiting for a remote store.
 /// On Unix, a normal exit of the process waits up to one deadline for that.
@@ -38,13 +41,28 @@ impl Lease {
     }
 
     fn renewed(lease: concurrency::Lease) -> Lease {
-        // If no thread can be started, the next lease tries again for all of them.
-        if let Some(renewer) = lease.renew()
-            && let Ok(runtime) = RENEWALS.handle()
-        {
-            runtime.spawn(renewer.finish(tokio::time::sleep));
+        let Some(renewer) = lease.renew() else { return Lease(lease) };
+        match RENEWALS.handle() {
+            Ok(renewals) => drop(renewals.spawn(renewer.finish(sleep))),
+            Err(error) => {
+                lease.warn_of_missing_thread(&error);
+                // Without the I/O thread either, nothing runs until the limit's next lease, which tries again for all.
+                if let Ok(io) = runtime() {
+                    io.spawn(start_when_possible(renewer));
+                }
+            }
         }
         Lease(lease)
+    }
+}
+
+async fn start_when_possible(renewer: Call<()>) {
+    loop {
+        sleep(RETRY).await;
+        if let Ok(renewals) = RENEWALS.handle() {
+            renewals.spawn(renewer.finish(sleep));
+            return;
+        }
     }
 }
 
