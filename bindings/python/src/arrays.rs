@@ -1,7 +1,7 @@
 //! Batches of keys and decisions as numpy arrays, without copying.
 
 use crate::exit;
-use crate::failure::raise_call;
+use crate::failure::{raise_call, str_of};
 use numpy::{IntoPyArray, PyArray1, PyArrayMethods, PyReadonlyArray1};
 use pyo3::exceptions::{PyTypeError, PyValueError};
 use pyo3::intern;
@@ -71,12 +71,12 @@ impl<'py> KeyArray<'py> {
         let padded = match (kind, length) {
             ('S', 1..) => true,
             ('u', 8) => false,
-            _ => return Err(PyTypeError::new_err(format!("keys is an array of dtype {dtype}, {RULE}"))),
+            _ => return Err(PyTypeError::new_err(format!("keys is an array of dtype {}, {RULE}", str_of(&dtype)?))),
         };
         if array.getattr("ndim")?.extract::<usize>()? != 1 {
             return Err(PyValueError::new_err(format!(
                 "keys is an array of shape {}, {RULE}",
-                array.getattr("shape")?
+                str_of(&array.getattr("shape")?)?
             )));
         }
         // Neither step copies an array that is already contiguous and little-endian.

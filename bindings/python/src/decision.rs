@@ -301,5 +301,5 @@ fn read_kind(given: &Bound<'_, PyAny>) -> PyResult<Kind> {
     let words = KINDS.map(Kind::as_str).join(", ");
     let text = given.cast::<PyString>().map_err(|_| wrong_type("kind", given, "str"))?;
     let kind = KINDS.into_iter().find(|kind| text == kind.as_str());
-    kind.ok_or_else(|| PyValueError::new_err(format!("kind is '{text}', must be one of {words}")))
+    kind.ok_or_else(|| PyValueError::new_err(format!("kind is '{}', must be one of {words}", text.to_string_lossy())))
 }

@@ -48,7 +48,7 @@ impl Decisions {
     }
 
     fn __repr__(&self, py: Python<'_>) -> PyResult<String> {
-        Ok(format!("Decisions({})", self.list(py)?.repr()?))
+        Ok(format!("Decisions({})", self.list(py)?.repr()?.to_string_lossy()))
     }
 
     fn __reduce__<'py>(&self, py: Python<'py>) -> PyResult<(Bound<'py, PyType>, (Bound<'py, PyList>,))> {

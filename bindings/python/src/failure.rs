@@ -77,13 +77,21 @@ impl<T> OrRaise<T> for Result<T, Error> {
     }
 }
 
+/// Returns `str(value)`. That call runs pending signal handlers, whose exception `to_string` and `format!` would swallow.
+pub(crate) fn str_of(value: &Bound<'_, PyAny>) -> PyResult<String> {
+    Ok(value.str()?.to_string_lossy().into_owned())
+}
+
 /// Returns a value's `repr` for a message, without any password, or its type name if `repr` fails.
 #[pyfunction]
 #[pyo3(name = "_shown")]
 pub(crate) fn shown(given: &Bound<'_, PyAny>) -> String {
     exit::protect_thread();
-    let Ok(text) = given.repr().map(|text| text.to_string()) else {
-        return given.get_type().name().map_or_else(|_| "an object".to_owned(), |name| name.to_string());
+    let Ok(text) = given.repr().map(|text| text.to_string_lossy().into_owned()) else {
+        return given
+            .get_type()
+            .name()
+            .map_or_else(|_| "an object".to_owned(), |name| name.to_string_lossy().into_owned());
     };
     let masked = without_password(&text);
     match given.cast::<PyString>() {
@@ -97,7 +105,7 @@ pub(crate) fn shown(given: &Bound<'_, PyAny>) -> String {
 pub(crate) fn wrong_type(name: &str, given: &Bound<'_, PyAny>, rule: &str) -> PyErr {
     exit::protect_thread();
     match given.get_type().name() {
-        Ok(kind) => PyTypeError::new_err(format!("{name} is {kind}, must be {rule}")),
+        Ok(kind) => PyTypeError::new_err(format!("{name} is {}, must be {rule}", kind.to_string_lossy())),
         Err(failed) => failed,
     }
 }

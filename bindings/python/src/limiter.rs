@@ -377,7 +377,7 @@ impl Limiter {
         let start = format!("Limiter('{}', max_identities={}", policies.join("; "), self.max_identities()?);
         let Ok(options) = &opened.portable else { return Ok(start + ")") };
         let (name, path) = (PyString::new(py, opened.handle.name()), options.bind(py).as_any().get_item("path")?);
-        Ok(format!("{start}, name={}, path={})", name.repr()?, crate::failure::shown(&path)))
+        Ok(format!("{start}, name={}, path={})", name.repr()?.to_string_lossy(), crate::failure::shown(&path)))
     }
 }
 

@@ -1,5 +1,6 @@
 //! The state of a limiter, which a subclass with its own `__init__` opens only after `__new__`.
 
+use crate::failure::str_of;
 use crate::fork::ForkWarner;
 use crate::handle::Handle;
 use crate::{exit, options, policy, testing};
@@ -104,15 +105,13 @@ impl Opening {
         exit::protect_thread();
         // Another thread has just opened it.
         let Some((open, args, options)) = self.deferred(py)? else { return Ok(self.opened.wait()) };
-        let source =
-            open.call(args, options.as_ref()).map_err(|error| match error.is_instance_of::<PyTypeError>(py) {
-                true => PyTypeError::new_err(format!(
-                    "{}; a subclass with its own __init__ must call super().__init__(policies, ...)",
-                    error.value(py)
-                )),
-                false => error,
-            })?;
-        self.open(&source)
+        match open.call(args, options.as_ref()) {
+            Err(error) if error.is_instance_of::<PyTypeError>(py) => Err(PyTypeError::new_err(format!(
+                "{}; a subclass with its own __init__ must call super().__init__(policies, ...)",
+                str_of(error.value(py))?
+            ))),
+            source => self.open(&source?),
+        }
     }
 
     fn deferred<'py>(&self, py: Python<'py>) -> PyResult<Option<Deferred<'py>>> {

@@ -3,7 +3,7 @@
 use crate::clock;
 use crate::cluster::Cluster;
 use crate::exit;
-use crate::failure::{raise, wrong_type};
+use crate::failure::{raise, str_of, wrong_type};
 use crate::number::{below, integer, lockout_ms};
 use crate::outbox::Outbox;
 use crate::policy;
@@ -30,7 +30,7 @@ pub(crate) fn read(given: &Bound<'_, PyDict>) -> PyResult<Options> {
     warning::forward();
     let (mut options, fail) = (Options::new().on_warning(warn), |error| failed(given.py(), &error));
     for (name, value) in given.copy()? {
-        let name = name.to_string();
+        let name = str_of(&name)?;
         options = match name.as_str() {
             "clock" => options.clock(clock::read(&value)?),
             "path" => {
@@ -83,8 +83,9 @@ fn deadline_ms(given: &Bound<'_, PyDict>) -> PyResult<u64> {
 pub(crate) fn of_limiter<'py>(py: Python<'py>, given: Option<&Bound<'py, PyDict>>) -> PyResult<Bound<'py, PyDict>> {
     let options = PyDict::new(py);
     for (name, value) in given.into_iter().flatten() {
-        if !OF_LIMITER.contains(&name.to_string().as_str()) {
-            let advice = match name.to_string().as_str() {
+        let name = str_of(&name)?;
+        if !OF_LIMITER.contains(&name.as_str()) {
+            let advice = match name.as_str() {
                 "store" | "storage" | "storage_uri" => {
                     "; for a store write ratelimit.shared(\"100/minute\", name=\"api\", store=\"redis://localhost:6379\")"
                 }
@@ -157,8 +158,10 @@ pub(crate) fn reject_positional(policies: &Bound<'_, PyAny>, more: &Bound<'_, Py
     let text = match (policies.extract::<u64>(), more.get_item(0)?.extract::<u64>()) {
         (Ok(limit), Ok(seconds)) => format!("{limit}/{seconds}s"),
         _ => {
-            let mut values = vec![policies.to_string()];
-            values.extend(more.iter().map(|value| value.to_string()));
+            let mut values = vec![str_of(policies)?];
+            for value in more {
+                values.push(str_of(&value)?);
+            }
             policy::suggestion(&values)
         }
     };

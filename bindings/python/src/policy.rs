@@ -199,8 +199,10 @@ pub(crate) fn stack(given: &Bound<'_, PyAny>) -> PyResult<Vec<ratelimit_core::Po
         let item = item?;
         if item.is_instance_of::<PyString>() {
             let mut listed: Vec<String> = policies.iter().map(ToString::to_string).collect();
-            listed.push(item.to_string());
-            listed.extend(items.take(MAX_QUOTED).flatten().map(|later| later.to_string()));
+            listed.push(failure::str_of(&item)?);
+            for later in items.take(MAX_QUOTED).flatten() {
+                listed.push(failure::str_of(&later)?);
+            }
             let advice = if listed.len() == 1 {
                 "Write the string without a list"
             } else {

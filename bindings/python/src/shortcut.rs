@@ -4,6 +4,7 @@
 #![allow(unsafe_code, reason = "CPython calls these functions directly")]
 
 use crate::decision::Decision;
+use crate::failure::str_of;
 use crate::handle::Handle;
 use crate::limiter::Limiter;
 use crate::opening::Opened;
@@ -43,7 +44,8 @@ fn replace<const WHICH: usize>(class: &Bound<'_, PyType>, name: &str, limiter: &
     let (FLAGS, Some(general)) = found else { return Ok(()) };
     // SAFETY: the flags say that this is its true type.
     GENERAL[WHICH].get_or_init(|| unsafe { mem::transmute::<ffi::PyCFunction, Method>(general) });
-    let text = format!("{name}{}\n--\n\n{}", bound.getattr("__text_signature__")?, bound.getattr("__doc__")?);
+    let (signature, doc) = (str_of(&bound.getattr("__text_signature__")?)?, str_of(&bound.getattr("__doc__")?)?);
+    let text = format!("{name}{signature}\n--\n\n{doc}");
     let definition = Box::leak(Box::new(ffi::PyMethodDef {
         ml_name: CString::new(name)?.into_raw(),
         ml_meth: ffi::PyMethodDefPointer { PyCFunctionFastWithKeywords: call::<WHICH> },
