@@ -15,8 +15,10 @@ from django.http import HttpResponse
 from django.test import override_settings
 from django.urls import path
 from interfaces import INTERFACES, Request, call, django_site, passed, warns
+from prometheus_client import CollectorRegistry
 
 from ratelimit import Limiter, ManualClock, check_all, shared
+from ratelimit.metrics.prometheus import LimiterCollector
 from ratelimit.testing import clear_limits
 from ratelimit.web import Limits, RateLimit, by_header, exempt
 from ratelimit.web._limiters import in_use
@@ -421,3 +423,17 @@ def test_a_concurrency_limit_keeps_an_inherited_per_route_and_warns(by_plan, own
     limit = limits.limit((lambda: jobs) if by_plan else jobs, name=name, **own)
     with warns(caplog, *codes):
         assert call(app_of(limit, lambda: str(jobs.in_flight(("<lambda>", "192.0.2.1"))))).body == b"1"
+
+
+def test_a_limiter_exports_key_gauges_only_from_the_store_that_its_group_has_opened(redis):
+    def identities(limiter):
+        registry = CollectorRegistry()
+        registry.register(LimiterCollector({"api": limiter}))
+        return registry.get_sample_value("ratelimit_identities", {"limiter": "api"})
+
+    for store, opened in ((redis.url, None), ("memory://", 1)):
+        limits = Limits(store=store)
+        api = limits.shared("5/hour", name=f"gauges-{uuid.uuid4()}")
+        assert identities(api) is None
+        assert api.allow("ada")
+        assert identities(api) == opened
