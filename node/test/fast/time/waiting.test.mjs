@@ -251,3 +251,16 @@ test("a refund in another thread wakes a waiter", async () => {
 });
 
 test("wasm has needed only its first part for this", () => assertParts(1));
+
+test("native: a long wait reads the clock each minute, because timers stop during a suspend", async () => {
+  const { Limiter } = new Map(builds).get("native");
+  const limiter = new Limiter("sliding 1/day");
+  assert.ok(limiter.allow("ada"));
+  const { waits } = await timersOf(async () => {
+    const waiting = limiter.consume("ada", forEver);
+    limiter.close();
+    await assert.rejects(waiting);
+  });
+  assert.equal(waits.length, 1);
+  assert.ok(waits[0] <= 60_001, `${waits[0]} ms`);
+});
