@@ -10,6 +10,7 @@ from werkzeug import Client, Response
 from ratelimit import Limiter, ManualClock, shared
 from ratelimit.testing import clear_limits
 from ratelimit.web import RateLimit
+from ratelimit.web._report import reported
 
 
 def client_of(*limits: RateLimit) -> Client:
@@ -77,6 +78,7 @@ def test_a_lockout_is_never_ignored_in_silence(caplog: pytest.LogCaptureFixture)
 def test_on_store_error_is_never_ignored_in_silence(outer: str, own: Any, effect: str | None, caplog: Any) -> None:
     api = shared("1/day", name="api", store=lambda *_: 1, on_store_error=own)
     options: Any = {"name": "api", "store": "memory://", "on_store_error": outer}
+    reported.clear()
     client_of(RateLimit(lambda _: api.with_limits("2/day"), key=ada, **options)).get()
     if effect is None:
         assert "ignored_option" not in caplog.text

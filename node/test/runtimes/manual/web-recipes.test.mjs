@@ -36,7 +36,7 @@ const QUICK_START = "docs/quickstart/javascript.md";
 const LOGIN = "docs/guides/login.md";
 
 const YOURS = `import { type ExecutionContext, Module } from "@nestjs/common";
-${withCommon("", "nest").replace("const common", "export const common").replace(/^};/m, "} as const;")}
+${withCommon("", "nest").replace("const common", "export const common")}
 export class LoginGuard {
   canActivate(context: ExecutionContext) {
     const request = context.switchToHttp().getRequest();

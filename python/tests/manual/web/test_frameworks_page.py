@@ -115,7 +115,7 @@ def test_limits_in_several_files(site: Site, redis: Redis, tmp_path: Path, monke
     group, rest = site.page.source.blocks("python", containing="# shop/limits.py")
     if site.framework == "django":
         group = "from ratelimit.web.django import limits\n"
-    shared_file = re.sub(" +store=.*\n", "", group) + rest.partition("# At startup")[0]
+    shared_file = re.sub(', store=".*"', "", group) + rest.partition("# At startup")[0]
     (tmp_path / "shop").mkdir()
     (tmp_path / "shop/limits.py").write_text(shared_file)
     for name in ("a", "b"):
