@@ -88,7 +88,8 @@ for (const mode of ["allow", "local"]) {
 test("a paced call settles in the fallback in an outage", async () => {
   const section = readManual("docs/guides/pacing.md", "Requests and tokens");
   const block = section.block().replace("500000/day", "9000 + 1/day");
-  const { code } = transformSync(`${SHARED}const redis = { ${failing("local")} };\n${block}`, { loader: "ts" });
+  const store = 'const store = redisThrough(() => Promise.reject(new Error("down")));';
+  const { code } = transformSync(`${SHARED}${store}\n${block}`, { loader: "ts" });
   const { complete, budgets } = await load(code, "complete, budgets");
   const create = async () => ({ usage: { total_tokens: 500 }, choices: [] });
   await complete({ chat: { completions: { create } } }, "ada", "model", "hi");
