@@ -21,6 +21,7 @@ class Limit:
     title: str
     operations_per_call: int
     job_ms: int | None
+    settles: bool = False
 
 
 @dataclass(frozen=True)
@@ -49,6 +50,7 @@ STORES = {
 }
 LIMITS = {
     "rate": Limit("rate", operations_per_call=1, job_ms=None),
+    "settled": Limit("rate, settled", operations_per_call=2, job_ms=None, settles=True),
     "jobs": Limit("50 ms jobs", operations_per_call=2, job_ms=50),
     "long_jobs": Limit("1.5 s jobs", operations_per_call=2, job_ms=1500),
 }
@@ -64,6 +66,7 @@ TABLE = [
     "redis-rate-deny-spike-1",
     "redis-rate-allow-sustained-4",
     "redis-rate-deny-tenfold-1",
+    "redis-settled-local-tenfold-1",
     "redis-jobs-local-spike-4",
     "redis-jobs-deny-stall-1",
     "redis-long_jobs-local-sustained-1",
@@ -74,6 +77,7 @@ TABLE = [
     "ioredis-rate-allow-stall-1",
     "ioredis-jobs-local-sustained-1",
     "postgres-rate-allow-sustained-4",
+    "postgres-settled-local-stall-4",
     "postgres-jobs-deny-stall-4",
     "postgres-jobs-local-tenfold-1",
     "postgres_far-rate-deny-spike-1",

@@ -23,7 +23,7 @@ async def deploy(cell: Cell, checkout: Path, stack: AsyncExitStack) -> tuple[Bot
     bottleneck = Bottleneck(math.inf if is_far else cell.store.commands_per_s)
     proxies = Proxies(bottleneck, stack)
     settings = {"store": cell.store_name, "on_store_error": cell.on_store_error, "job_ms": cell.limit.job_ms}
-    start_worker = partial(Worker.start, cell.store.worker, checkout, stack, **settings)
+    start_worker = partial(Worker.start, cell.store.worker, checkout, stack, settles=cell.limit.settles, **settings)
 
     if server == "gate":
         return bottleneck, [await start_worker(gate=await proxies.start_gate(), isolates=cell.processes)]

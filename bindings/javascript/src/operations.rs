@@ -47,8 +47,7 @@ impl Engine {
         cost: f64,
     ) -> Result<u32> {
         self.on_key(limiter, key, is_list, now_ms, &|handle, key, at_ms| {
-            let settle = Operation::settle(key, &decision::read(decision)?, unsigned(cost), at_ms)?;
-            Ok(Work::Change(handle.start(settle, at_ms)))
+            Ok(Work::Change(handle.start_correction(key, &decision::read(decision)?, unsigned(cost), at_ms)))
         })
     }
 

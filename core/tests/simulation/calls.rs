@@ -22,7 +22,7 @@ pub(crate) fn start(handles: &[Arc<Supervisor>], action: &Action, held: Option<D
         Verb::Peek => Operation::Decide { key, cost, take: false },
         Verb::Remaining => Operation::Remaining(key),
         Verb::Charge => Operation::Charge { key, cost },
-        Verb::Settle => Operation::settle(key, &decision, u64::from(cost) - 1, None).unwrap(),
+        Verb::Settle => return handle.start_settle(key, &decision, u64::from(cost) - 1, None).map(of_reply),
         Verb::Refund => Operation::Refund { key, decision },
         Verb::Block => Operation::Block { key, for_ms: action.ms.unwrap() },
         Verb::Reset => Operation::Reset(key),

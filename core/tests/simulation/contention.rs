@@ -42,6 +42,7 @@ impl Workload {
             faults: Vec::new(),
             rarity: 1,
             outages: Vec::new(),
+            returns_charges: false,
             workload: Vec::new(),
             healed_ms: START_MS,
         };

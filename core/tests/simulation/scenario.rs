@@ -242,6 +242,8 @@ pub(crate) struct Scenario {
     /// An enabled fault hits one in this many requests or polls.
     pub(crate) rarity: u64,
     pub(crate) outages: Vec<Outage>,
+    /// Whether callers also refund, settle and roll back their charges. Only the runs in `quotas.rs` do.
+    pub(crate) returns_charges: bool,
     pub(crate) workload: Vec<(u64, Action)>,
     /// No fault starts after this time, and every outage has ended.
     pub(crate) healed_ms: u64,
@@ -289,6 +291,7 @@ impl Scenario {
             faults: if random.one_in(8) { Vec::new() } else { random.subset(&FAULTS) },
             rarity: random.pick(&[3, 10, 30]),
             outages: Vec::new(),
+            returns_charges: false,
             workload: Vec::new(),
             healed_ms: START_MS,
         }

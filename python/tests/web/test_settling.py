@@ -16,6 +16,7 @@ from fastapi import FastAPI, Request, Response
 from fastapi.responses import StreamingResponse
 from interfaces import INTERFACES, Broken, call, django_site, loop, warns
 from interfaces import Request as Sent
+from redis import Redis as Client
 from redis.asyncio import Redis as AsyncClient
 from rest_framework.views import APIView
 
@@ -120,6 +121,21 @@ def test_a_true_cost_overrides_refund_if_but_not_a_refund(by_status: bool, left:
     limit = RateLimit(HUNDRED, cost=10, refund_if=[200] if by_status else None)
     call(site("flask", limit, sites, id if by_status else limit.refund, lambda request: limit.settle(request, 50)))
     assert limit.limiter.remaining(PEER) == left
+
+
+def test_a_refunded_request_of_the_fallback_costs_only_its_true_amount(sites: ExitStack, redis: Redis) -> None:
+    client, failures = Client.from_url(redis.url), [ConnectionError("refused")]
+
+    def execute(*command: Any) -> Any:
+        if failures:
+            raise failures.pop()
+        return client.execute_command(*command)
+
+    limiter = shared(HUNDRED, name="refunded", store=redis_through(execute))
+    limit = RateLimit(limiter, cost=10, refund_if=[200])
+    with client:
+        call(site("flask", limit, sites, late=lambda request: limit.settle(request, 50)))
+        assert (limiter.stats().failed, limiter.usage(PEER)[0].used) == (1, 50)
 
 
 def test_a_hook_that_settles_every_response_charges_no_denied_request() -> None:

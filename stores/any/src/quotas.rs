@@ -1,6 +1,6 @@
 //! Charges, settlements, blocks and calls across several handles, in the form that bindings use.
 
-use crate::handle::Handle;
+use crate::handle::{Handle, Kind};
 use core::time::Duration;
 use ratelimit_core::driver::{All, Call, CallError, Member, Operation, Reply};
 use ratelimit_core::{Decision, Decisions, KeyRef};
@@ -22,8 +22,21 @@ impl Handle {
         cost: u64,
         at_ms: Option<u64>,
     ) -> Call<Result<i64, CallError>> {
-        let call = Call::or_error(|| Ok(self.start(Operation::settle(key, decision, cost, at_ms)?, at_ms)));
-        call.map(|reply| reply.map(Reply::change))
+        self.start_correction(key, decision, cost, at_ms).map(|reply| reply.map(Reply::change))
+    }
+
+    /// Starts the call of [`start_settle`](Handle::start_settle), and leaves its reply as it is.
+    pub fn start_correction(
+        &self,
+        key: KeyRef<'_>,
+        decision: &Decision,
+        cost: u64,
+        at_ms: Option<u64>,
+    ) -> Call<Result<Reply, CallError>> {
+        match &self.0 {
+            Kind::Memory(_) => Call::or_error(|| Ok(self.start(Operation::settle(key, decision, cost, at_ms)?, at_ms))),
+            Kind::Stored(stored) => stored.with(|supervisor| supervisor.start_settle(key, decision, cost, at_ms)),
+        }
     }
 
     pub fn start_block(&self, key: KeyRef<'_>, ms: u64, at_ms: Option<u64>) -> Call<Result<Decision, CallError>> {

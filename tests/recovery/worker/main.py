@@ -41,7 +41,10 @@ async def call(limiter: ratelimit.SharedLimiter | ratelimit.Concurrency, store: 
         print(f"{tag} {started_ms} {decided_by} {json.dumps(decision.allowed)}", flush=True)
 
     if not isinstance(limiter, ratelimit.Concurrency):
-        report(await limiter.acheck(key))
+        estimate = await limiter.acheck(key, cost=10 if SETTINGS["settles"] else 1)
+        report(estimate)
+        if SETTINGS["settles"] and estimate.allowed:
+            await limiter.asettle(key, estimate, 1)
         return
     try:
         async with limiter.hold(key) as decision:

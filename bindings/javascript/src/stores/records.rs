@@ -53,7 +53,8 @@ impl RemoteRecords {
         Sent::Later(Box::pin(async move {
             let response = response.await.map_err(driver::Failure::Error)?;
             if let Some(cause) = response.strip_prefix("busy: ") {
-                return Err(driver::Failure::Busy(cause.into()));
+                // An overloaded object can be reset after it has stored the operation.
+                return Err(driver::Failure::Interrupted(cause.into()));
             }
             if let Some(cause) = response.strip_prefix("exhausted: ") {
                 return Err(driver::Failure::Exhausted(cause.into()));

@@ -11,6 +11,7 @@ mod grants;
 mod liveness;
 mod provisional;
 mod rates;
+mod resends;
 mod round_trips;
 mod swap;
 mod usage;
@@ -51,6 +52,7 @@ pub(crate) fn check(history: &History<'_>) -> Vec<(String, usize)> {
         freezes::check,
         swap::check,
         rates::check,
+        resends::check,
     ];
     let mut violations = Violations::default();
     checks.iter().for_each(|check| check(history, &mut violations));
