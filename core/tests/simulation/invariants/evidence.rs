@@ -155,7 +155,20 @@ impl<'a> Evidence<'a> {
         // The driver notices a freeze within the millisecond of the thaw.
         let frozen_ms: u64 = freezes().filter(|it| it.until.ms >= since.ms).map(|it| it.until.ms - it.from.ms).sum();
         self.has_connections()
-            && (frozen_ms > 2_000 || self.has_failed_after_long_silence(call) || self.has_paused_after_failure(call))
+            && (frozen_ms > 2_000
+                || freezes().any(|freeze| self.has_kept_failing_since(freeze, call))
+                || self.has_failed_after_long_silence(call)
+                || self.has_paused_after_failure(call))
+    }
+
+    /// Returns whether connections were lost less than half a second apart, from the end of a long freeze until after the
+    /// last reply. Each of them may have died during the freeze.
+    fn has_kept_failing_since(&self, freeze: &Freeze, call: &CallRecord) -> bool {
+        let errors = self.requests.iter().filter(|it| self.is_error(it)).map(|it| it.arrived);
+        let mut losses: Vec<_> = errors.filter(|at| (freeze.until..call.started).contains(at)).collect();
+        losses.sort();
+        let last = losses.into_iter().fold(freeze.until, |last, at| if at.ms < last.ms + 500 { at } else { last });
+        freeze.until.ms > freeze.from.ms + 2_000 && last > freeze.until && last > self.alive(call.started)
     }
 
     /// Returns whether a connection was lost in a pause of two seconds between requests, which looks like a freeze, and
