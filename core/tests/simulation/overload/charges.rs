@@ -138,3 +138,21 @@ fn a_denied_peek_replaces_the_denial_of_a_larger_cost() {
         assert!(!is_allowed_without_store(&world, &own));
     }
 }
+
+#[test]
+fn the_jobs_that_were_shed_are_charged_without_adding_to_the_backlog() {
+    let world = shedding_world();
+    let limiter = &world.processes[0].limiter;
+    let check = || start(limiter, Operation::Decide { key: "ada".as_key(), cost: 10, take: true });
+    let checks: Vec<_> = (0..300).map(|_| check()).collect();
+    let mut estimates: Vec<_> = checks.into_iter().map(|check| world.runtime.block_on(check).decision()).collect();
+    estimates.sort_by_key(|estimate| !estimate.degraded);
+    assert!(estimates[100].degraded, "checks must be shed");
+    for estimate in &estimates {
+        let began_ms = world.runtime.now_ms();
+        world.runtime.block_on(limiter.start_settle("ada".as_key(), estimate, 1, None)).unwrap();
+        assert_eq!(world.runtime.now_ms() == began_ms, estimate.degraded, "only the store's own grants are sent now");
+    }
+    world.runtime.run_for(30_000);
+    assert_eq!(world.used("ada"), 300);
+}
