@@ -103,7 +103,7 @@ fn without_port(text: &[u8]) -> Option<&[u8]> {
 fn without_bare_port(text: &[u8]) -> Option<&[u8]> {
     let colon = text.iter().rposition(|byte| *byte == b':')?;
     let (host, port) = (&text[..colon], &text[colon + 1..]);
-    (port.len() >= 4 && ip::number(port, 10, 5).is_some()).then_some(host)
+    (port.len() >= 4 && ip::number(port, 5).is_some()).then_some(host)
 }
 
 fn is_port(text: &[u8]) -> bool {
@@ -111,7 +111,7 @@ fn is_port(text: &[u8]) -> bool {
         return !name.is_empty()
             && name.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-'));
     }
-    ip::number(text, 10, 5).is_some()
+    ip::number(text, 5).is_some()
 }
 
 /// The rate limit key for an IP address, stored inline without allocation.
