@@ -50,8 +50,8 @@ impl Row {
 
 /// Decodes either format that the setting `bytea_output` can select.
 fn decode_bytea(mut text: &str) -> Option<Vec<u8>> {
-    if let Some(hex) = text.strip_prefix(r"\x") {
-        return (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok()).collect();
+    if let Some(digits) = text.strip_prefix(r"\x") {
+        return hex::decode(digits).ok();
     }
     let mut bytes = Vec::new();
     loop {
