@@ -69,6 +69,7 @@ fn renumber(module: &[u8], body: &FunctionBody<'_>, parameters: usize) -> Result
 }
 
 fn leb128(number: usize) -> Vec<u8> {
-    let low = number.to_le_bytes()[0];
-    if number < 0x80 { vec![low] } else { [vec![low | 0x80], leb128(number >> 7)].concat() }
+    let mut bytes = Vec::new();
+    leb128::write::unsigned(&mut bytes, number as u64).expect("a vector accepts all bytes");
+    bytes
 }
