@@ -68,6 +68,11 @@ impl Lines {
         }
     }
 
+    /// Returns whether a NUL byte ended the last line.
+    pub(crate) fn is_after_nul(&self) -> bool {
+        self.last_end == 0
+    }
+
     /// Skips NUL bytes and the `\n` of an `\r\n`. Returns whether another line begins here.
     fn find_start(&mut self) -> io::Result<bool> {
         loop {

@@ -26,6 +26,8 @@ pub(crate) struct ReadLog {
     pub(crate) bad: u64,
     /// The first of them: number and reason.
     pub(crate) first_bad: Vec<(u64, String)>,
+    /// A NUL byte has ended a line.
+    pub(crate) has_nul: bool,
     /// Requests whose client is in `X-Forwarded-For`.
     pub(crate) forwarded: u64,
     pub(crate) doubts: Doubts,
@@ -76,6 +78,7 @@ impl ReadLog {
             lines: 0,
             bad: 0,
             first_bad: Vec::new(),
+            has_nul: false,
             forwarded: 0,
             doubts: Doubts::default(),
             start: None,
@@ -137,6 +140,13 @@ impl ReadLog {
             return Ok(());
         }
         let (line, reason) = self.first_bad.first().map_or((1, ""), |(line, reason)| (*line, &reason[..]));
+        if self.has_nul {
+            return Err(Failure::NoLog(format!(
+                "{}: the format is not known. The file has NUL bytes, so it is binary, or UTF-16 without a byte order \
+                 mark. Convert it to text in UTF-8.",
+                self.source
+            )));
+        }
         if format.is_some() || has_header {
             let what = if has_header { "no row is a request" } else { "no line fits --format" };
             return Err(Failure::NoLog(format!("{}: {what}. Line {line}: {reason}", self.source)));

@@ -116,6 +116,7 @@ impl<'a> Requests<'a> {
                 Some((number, line)) => {
                     self.parser.log.lines = number;
                     self.parser.line(&line, number)?;
+                    self.parser.log.has_nul |= self.lines.is_after_nul();
                 }
                 None => {
                     self.ended = true;

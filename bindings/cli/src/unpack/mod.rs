@@ -1,13 +1,12 @@
 //! Decodes a file to text: decompresses it and converts UTF-16.
 
-mod utf16;
 mod zstd;
 
 use bzip2::read::MultiBzDecoder;
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 use lzma_rust2::XzReader;
 use std::io::{self, BufReader, Cursor, Read};
-use utf16::Utf16;
 use zstd::Zstd;
 
 type Bytes = Box<dyn Read>;
@@ -88,16 +87,16 @@ fn head(bytes: impl Read) -> io::Result<Vec<u8>> {
 pub(crate) fn text(mut bytes: Bytes) -> Result<Bytes, Unreadable> {
     for _ in 0..MAX_LAYERS {
         let head = head(&mut bytes)?;
-        let (packing, utf16) = (Packing::of(&head), Utf16::order(&head));
+        let packing = Packing::of(&head);
         let whole: Bytes = Box::new(Cursor::new(head).chain(bytes));
-        bytes = match (packing, utf16) {
-            (Some(Packing::Gzip), _) => Box::new(MultiGzDecoder::new(whole)),
-            (Some(Packing::Bzip2), _) => Box::new(MultiBzDecoder::new(whole)),
-            (Some(Packing::Xz), _) => Box::new(XzReader::new(BufReader::new(whole), true)),
-            (Some(Packing::Zstd), _) => Box::new(Zstd::new(whole)),
-            (Some(Packing::Unsupported(what)), _) => return Err(Unreadable::Unsupported(what)),
-            (None, Some(order)) => return Ok(Box::new(Utf16::new(whole, order))),
-            (None, None) => return Ok(whole),
+        bytes = match packing {
+            Some(Packing::Gzip) => Box::new(MultiGzDecoder::new(whole)),
+            Some(Packing::Bzip2) => Box::new(MultiBzDecoder::new(whole)),
+            Some(Packing::Xz) => Box::new(XzReader::new(BufReader::new(whole), true)),
+            Some(Packing::Zstd) => Box::new(Zstd::new(whole)),
+            Some(Packing::Unsupported(what)) => return Err(Unreadable::Unsupported(what)),
+            // Keys are bytes, so those that are not valid UTF-8 must stay distinct.
+            None => return Ok(Box::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).build(whole))),
         };
     }
     Err(Unreadable::Unsupported("packed several times"))

@@ -72,6 +72,8 @@ fn a_log_is_the_same_however_it_was_saved() {
         ("windows", format!("\u{feff}{}\r\n\r\n  \n", four.trim_end().replace('\n', "\r\n")).into_bytes(), 6, 0),
         ("old-mac", four.replace('\n', "\r").into_bytes(), 4, 0),
         ("utf-16", utf16(&four), 4, 0),
+        ("utf-16-big", format!("\u{feff}{four}").encode_utf16().flat_map(u16::to_be_bytes).collect(), 4, 0),
+        ("utf-16-joined", utf16(&four.replace('\n', "\n\u{feff}")), 5, 0),
         ("utf-16-windows", utf16(&four.replace('\n', "\r\n")), 4, 0),
         ("title", format!("Requests of May\n\n{four}").into_bytes(), 6, 1),
         ("truncated", [vec![0; 3_000_000], four.clone().into_bytes()].concat(), 4, 0),
@@ -82,6 +84,17 @@ fn a_log_is_the_same_however_it_was_saved() {
         let report = replay(&["--limit", "3/minute", &file(&format!("files-{name}.log"), bytes)]);
         assert_eq!(counts(&report), json!([4, 3, 1]), "{name}");
         assert_eq!([&report["logs"][0]["lines"], &report["bad_lines"]], [&json!(lines), &json!(bad)], "{name}");
+    }
+}
+
+#[test]
+fn utf_16_without_a_byte_order_mark_is_named() {
+    for order in [u16::to_le_bytes, u16::to_be_bytes] {
+        let log = file("files-unmarked.log", Vec::from_iter(four().encode_utf16().flat_map(order)));
+        for format in [&[][..], &["--format", "common"]] {
+            let error = ratelimit(&[&["replay", "--limit", "3/minute", &log], format].concat()).failed(2);
+            assert!(error.contains("UTF-16 without a byte order mark. Convert it to text in UTF-8"), "{error}");
+        }
     }
 }
 
