@@ -1,6 +1,7 @@
 //! The start of a request, in logs that record its end and its duration. A limiter decides at the start.
 
 use super::time;
+use jiff::SignedDuration;
 use std::fmt;
 
 /// Where the start of a request is from.
@@ -64,7 +65,7 @@ pub(super) fn before(end_ms: u64, end: &[u8], duration: &[u8], unit: Unit) -> Op
 
 fn milliseconds(text: &str, unit: Unit) -> Option<u64> {
     let ms = match unit {
-        Unit::Seconds if text.ends_with('s') => with_units(text)?,
+        Unit::Seconds if text.ends_with('s') => text.parse::<SignedDuration>().ok()?.as_millis_f64(),
         Unit::Seconds | Unit::TimeTaken if text.contains('.') => text.parse::<f64>().ok()? * 1000.0,
         Unit::Nginx if text.split_once('.')?.1.len() == 3 => text.parse::<f64>().ok()? * 1000.0,
         Unit::Seconds | Unit::Nginx => return None,
@@ -72,17 +73,4 @@ fn milliseconds(text: &str, unit: Unit) -> Option<u64> {
     };
     #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the range is checked")]
     (0.0..f64::from(LONGEST_MS)).contains(&ms).then(|| ms.round() as u64)
-}
-
-/// Reads `31.5µs` or `1m2.5s` as milliseconds.
-fn with_units(mut text: &str) -> Option<f64> {
-    const UNITS_MS: [(&str, f64); 6] = [("ns", 1e-6), ("µs", 1e-3), ("ms", 1.0), ("s", 1e3), ("m", 6e4), ("h", 3.6e6)];
-    let mut ms = 0.0;
-    while !text.is_empty() {
-        let (number, rest) = text.split_at(text.find(char::is_alphabetic)?);
-        let (unit, unit_ms) = UNITS_MS.iter().find(|(unit, _)| rest.starts_with(unit))?;
-        ms += number.parse::<f64>().ok()? * unit_ms;
-        text = &rest[unit.len()..];
-    }
-    Some(ms)
 }

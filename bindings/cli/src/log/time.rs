@@ -1,19 +1,21 @@
 //! Reads times as logs write them.
 
 use super::{Fault, dates};
-use crate::calendar::DateTime;
+use crate::calendar;
+use jiff::fmt::strtime::{self, BrokenDownTime};
+use jiff::tz::Offset;
 use memchr::memchr;
 
-/// The last time that a limiter accepts, in Unix milliseconds.
-const LAST_MS: u64 = (1 << 52) - 1;
 /// A number below this, the start of 1980, is more likely a duration than a time.
 const SMALL_MS: u64 = 315_532_800_000;
 
 const NO_TIME: Fault =
     Fault::Rule("the time is not like 2015-05-17T10:05:03Z, 17/May/2015:10:05:03 +0000 or 1431857103");
 
-/// Reads the time of a common log, `17/May/2015:10:05:03 +0000`. Most lines have the same second as the line before, or
-/// at least the same day and zone.
+/// Apache and nginx. HAProxy adds the decimals.
+const COMMON: &str = "%d/%b/%Y:%T%.f";
+
+/// Reads the time of a common log, `17/May/2015:10:05:03 +0000`. Most lines have the same second as the line before.
 #[derive(Clone, Debug)]
 pub(super) struct CommonTime {
     text: [u8; 26],
@@ -27,35 +29,13 @@ impl CommonTime {
 
     /// Reads a time that is the whole of `text`.
     pub(super) fn read(&mut self, text: &[u8]) -> Result<u64, Fault> {
-        if text == self.text {
-            return Ok(self.unix_ms);
+        if text != self.text {
+            let unix_ms = any(text)?;
+            let Ok(text) = text.try_into() else { return Ok(unix_ms) };
+            *self = CommonTime { text, unix_ms };
         }
-        let Ok(text) = text.try_into() else { return any(text) };
-        self.unix_ms = match self.same_day(&text) {
-            Some(unix_ms) => unix_ms,
-            None => any(&text)?,
-        };
-        self.text = text;
         Ok(self.unix_ms)
     }
-
-    /// Returns the time if only the time of day differs from the last one.
-    fn same_day(&self, text: &[u8; 26]) -> Option<u64> {
-        if text[..12] != self.text[..12] || text[20..] != self.text[20..] {
-            return None;
-        }
-        let seconds = second_of_day(text)? - second_of_day(&self.text)?;
-        self.unix_ms.checked_add_signed(seconds * 1000)
-    }
-}
-
-/// Reads the `10:05:03` of a common log's time.
-fn second_of_day(text: &[u8; 26]) -> Option<i64> {
-    let digit = |at: usize| Some(i64::from(text[at])).filter(|_| text[at].is_ascii_digit()).map(|digit| digit - 48);
-    let two = |at: usize| Some(digit(at)? * 10 + digit(at + 1)?);
-    let (hour, minute, second) = (two(12)?, two(15)?, two(18)?);
-    let fits = hour < 24 && minute < 60 && second <= 60 && text[14] == b':' && text[17] == b':';
-    fits.then_some(hour * 3600 + minute * 60 + second)
 }
 
 /// Reads the first of several times, and returns it with its text. A `ctime` has no zone, so it is only a fallback. A
@@ -89,58 +69,39 @@ pub(super) fn is_likely(unix_ms: u64) -> bool {
 /// Reads a time in any known form: RFC 3339 and similar ones, one with the name of its month, or a number since 1970.
 /// Without a zone it is UTC.
 pub(super) fn any(text: &[u8]) -> Result<u64, Fault> {
-    let read = match text {
-        [b'0'..=b'9', b'0'..=b'9', b'/', ..] => common(text),
-        [_, _, _, _, b'-' | b'/', ..] => rfc3339(text),
-        _ => since_1970(text),
+    let unix_ms = match format_of(text) {
+        Some(format) => formatted(format, text),
+        None => since_1970(text),
     };
-    read.or_else(|| dates::with_month_name(text)).filter(|&ms| ms <= LAST_MS).ok_or(NO_TIME)
+    unix_ms.or_else(|| dates::with_month_name(text)).ok_or(NO_TIME)
+}
+
+/// Chooses the format of a server's time by its punctuation. Trying each in turn would be slow, because jiff allocates
+/// its errors. Python's `logging` has the comma, and Go's `log` the slashes.
+fn format_of(text: &[u8]) -> Option<&'static str> {
+    let has_comma = text.get(19) == Some(&b',');
+    Some(match (text.first_chunk::<11>()?, has_comma) {
+        ([_, _, b'/', _, _, _, b'/', ..], _) => COMMON,
+        ([_, _, _, _, b'-', .., b'T'], false) => "%FT%T%.f",
+        ([_, _, _, _, b'-', .., b'T'], true) => "%FT%T,%f",
+        ([_, _, _, _, b'-', .., b't'], _) => "%Ft%T%.f",
+        ([_, _, _, _, b'-', .., b' '], false) => "%F %T%.f",
+        ([_, _, _, _, b'-', .., b' '], true) => "%F %T,%f",
+        ([_, _, _, _, b'/', .., b' '], false) => "%Y/%m/%d %T%.f",
+        ([_, _, _, _, b'/', .., b' '], true) => "%Y/%m/%d %T,%f",
+        _ => return None,
+    })
 }
 
 /// Returns the length of a time like `17/May/2015:10:05:03 +0000` at the front of a text.
 pub(super) fn zoned_length(text: &[u8]) -> Option<usize> {
     let time = text.first_chunk::<26>()?;
-    (time[20] == b' ' && common(time).is_some()).then_some(time.len())
+    (time[20] == b' ' && formatted(COMMON, time).is_some()).then_some(time.len())
 }
 
-/// Reads `17/May/2015:10:05:03 +0000`. HAProxy adds decimals and leaves out the zone.
-fn common(text: &[u8]) -> Option<u64> {
-    const MONTHS: &[u8; 36] = b"janfebmaraprmayjunjulaugsepoctnovdec";
-    let (text, rest) = text.split_first_chunk::<20>()?;
-    let separators = [(2, b'/'), (6, b'/'), (11, b':'), (14, b':'), (17, b':')];
-    if separators.iter().any(|&(at, separator)| text[at] != separator) {
-        return None;
-    }
-    let name = text[3..6].to_ascii_lowercase();
-    let month = (1..).zip(MONTHS.chunks(3)).find(|(_, month)| *month == name)?.0;
-    let (ms, zone) = decimals_and_zone(rest)?;
-    let (year, day) = (number(&text[7..11])?, number(&text[..2])?);
-    let (hour, minute, second) = (number(&text[12..14])?, number(&text[15..17])?, number(&text[18..20])?);
-    DateTime { year, month, day, hour, minute, second, ms, zone }.unix_ms()
-}
-
-/// Parses `2015-05-17T10:05:03.5+02:00`. The date may use slashes, and a space may replace the `T` or precede the zone.
-fn rfc3339(text: &[u8]) -> Option<u64> {
-    let (text, rest) = text.split_first_chunk::<19>()?;
-    if text[4] != text[7] || !b"Tt ".contains(&text[10]) || text[13] != b':' || text[16] != b':' {
-        return None;
-    }
-    let (ms, zone) = decimals_and_zone(rest)?;
-    let (year, month, day) = (number(&text[..4])?, number(&text[5..7])?, number(&text[8..10])?);
-    let (hour, minute, second) = (number(&text[11..13])?, number(&text[14..16])?, number(&text[17..])?);
-    DateTime { year, month, day, hour, minute, second, ms, zone }.unix_ms()
-}
-
-/// Reads what follows the seconds: decimals, cut to milliseconds, and the zone.
-pub(super) fn decimals_and_zone(text: &[u8]) -> Option<(u32, i32)> {
-    let (ms, rest) = match text {
-        [b'.' | b',', rest @ ..] => {
-            let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
-            (thousandths(&rest[..digits])?, &rest[digits..])
-        }
-        _ => (0, text),
-    };
-    Some((ms, zone(rest.strip_prefix(b" ").unwrap_or(rest))?))
+fn formatted(format: &str, text: &[u8]) -> Option<u64> {
+    let (time, length) = BrokenDownTime::parse_prefix(format, text).ok()?;
+    calendar::unix_ms(time.to_datetime().ok()?, zone(&text[length..])?)
 }
 
 /// Reads a number since 1970, with or without decimals. The number of digits decides the unit: seconds have up to 11
@@ -157,21 +118,15 @@ fn since_1970(text: &[u8]) -> Option<u64> {
     }
 }
 
-/// Reads a zone as minutes ahead of UTC: nothing, `Z`, `UTC`, `GMT`, `+02:00`, `+0200` or `+02`.
-fn zone(text: &[u8]) -> Option<i32> {
-    let (sign, hours, minutes) = match text {
-        [] | [b'Z' | b'z'] | b"UTC" | b"GMT" => return Some(0),
-        [sign, h1, h2] => (sign, [*h1, *h2], *b"00"),
-        [sign, h1, h2, m1, m2] | [sign, h1, h2, b':', m1, m2] => (sign, [*h1, *h2], [*m1, *m2]),
-        _ => return None,
+/// Reads what follows a time: nothing, `Z`, `UTC`, `GMT`, `+0200`, `+02:00` or `+02`.
+pub(super) fn zone(text: &[u8]) -> Option<Offset> {
+    let text = text.trim_ascii_start();
+    let format = match text {
+        b"" | b"Z" | b"z" | b"UTC" | b"GMT" => return Some(Offset::UTC),
+        [b'+' | b'-', _, _, _, _] => "%z",
+        _ => "%:::z",
     };
-    let (hours, minutes) = (number(&hours)?, number(&minutes)?);
-    let ahead = i32::try_from(hours * 60 + minutes).ok().filter(|_| minutes < 60)?;
-    match sign {
-        b'+' => Some(ahead),
-        b'-' => Some(-ahead),
-        _ => None,
-    }
+    strtime::parse(format, text).ok()?.offset()
 }
 
 /// Reads decimals as thousandths. Further digits are ignored.
@@ -270,7 +225,15 @@ mod tests {
             ("2015/05/17 10:05:03", NOON),
             ("2015-05-17 12:05:03 +0200", NOON),
             ("2015-05-17 10:05:03 UTC", NOON),
+            ("2015-05-17 10:05:03,250", NOON + 250),
+            ("2015/05/17 10:05:03,250", NOON + 250),
             ("17/May/2015:10:05:03 +0000", NOON),
+            ("Sun, 17 May 2015 10:05:03 GMT", NOON),
+            ("May 17, 2015 12:05:03,5\u{202f}pm +02:00", NOON + 500),
+            ("2024-02-29T00:00:00Z", 1_709_164_800_000),
+            // A leap second is read as the second before it.
+            ("2016-12-31T23:59:60Z", 1_483_228_799_000),
+            ("1969-12-31T23:59:00-00:01", 0),
             ("1431857103", NOON),
             ("1431857103.25", NOON + 250),
             ("1431857103.9999", NOON + 999),
@@ -297,7 +260,10 @@ mod tests {
             "2015-05-17T10:05:03.Z",
             "2015-05-17T10:05:03 CET",
             "2015-13-17T10:05:03Z",
+            "2023-02-29T10:05:03Z",
+            "2015-05-17T24:00:00Z",
             "1969-12-31T23:59:59Z",
+            "1970-01-01T00:00:00+00:01",
             "99999999999999999999999",
             "yesterday",
             "2015",
