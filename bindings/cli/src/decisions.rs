@@ -2,7 +2,9 @@
 
 use crate::failure::Failure;
 use crate::key;
+use ratelimit_core::driver::hex;
 use ratelimit_core::{Decision, KeyRef};
+use serde::Serialize;
 use sha2::{Digest, Sha256};
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -11,7 +13,7 @@ use std::path::{Path, PathBuf};
 /// The decisions of one limit in their order, as a digest and, if asked, as a file.
 #[derive(Debug)]
 pub(crate) struct DecisionLog {
-    line: String,
+    line: Vec<u8>,
     digest: Sha256,
     file: Option<(PathBuf, BufWriter<File>)>,
 }
@@ -22,16 +24,18 @@ impl DecisionLog {
         let file = path
             .map(|path| Ok((path.to_owned(), BufWriter::new(File::create(path).map_err(Failure::at(path))?))))
             .transpose()?;
-        Ok(DecisionLog { line: String::new(), digest: Sha256::new(), file })
+        Ok(DecisionLog { line: Vec::new(), digest: Sha256::new(), file })
     }
 
     /// Adds the decision of a call at `now_ms`.
     pub(crate) fn add(&mut self, key: KeyRef<'_>, now_ms: u64, decision: &Decision) -> Result<(), Failure> {
         self.line.clear();
-        write_line(key, now_ms, decision, &mut self.line);
+        let line = Line::new(key, now_ms, decision);
+        serde_json::to_writer(&mut self.line, &line).map_err(|error| Failure::output(error.into()))?;
+        self.line.push(b'\n');
         self.digest.update(&self.line);
         match &mut self.file {
-            Some((path, file)) => file.write_all(self.line.as_bytes()).map_err(Failure::at(path)),
+            Some((path, file)) => file.write_all(&self.line).map_err(Failure::at(path)),
             None => Ok(()),
         }
     }
@@ -41,9 +45,7 @@ impl DecisionLog {
         if let Some((path, mut file)) = self.file {
             file.flush().map_err(Failure::at(&path))?;
         }
-        let mut text = String::new();
-        write_hex(&self.digest.finalize(), &mut text);
-        Ok(text)
+        Ok(hex(&self.digest.finalize()))
     }
 }
 
@@ -53,53 +55,48 @@ pub(crate) fn is_line(line: &[u8]) -> bool {
     ["key", "cost", "at_ms", "kind", "reset_after_ms", "policy"].iter().all(|name| object.get(name).is_some())
 }
 
-/// Writes one line with its line feed.
+/// One line. The order of its members is part of the format.
 ///
 /// The line records the decision for a call at `decision.at_ms`. The logged request can be earlier, because log times
 /// are not monotonic; its decision differs only in having longer waits. Replaying the lines in order at their own times
 /// therefore reproduces them.
-fn write_line(key: KeyRef<'_>, now_ms: u64, decision: &Decision, line: &mut String) {
-    let ahead_ms = decision.at_ms.saturating_sub(now_ms);
-    line.push_str("{\"key\":");
-    if key.is_parts() {
-        line.push('[');
-        for (index, part) in key::parts(key.bytes()).into_iter().enumerate() {
-            line.push_str(if index == 0 { "\"" } else { ",\"" });
-            write_hex(part, line);
-            line.push('"');
+#[derive(Serialize)]
+struct Line {
+    key: HexKey,
+    cost: u32,
+    at_ms: u64,
+    kind: &'static str,
+    limit: u32,
+    remaining: u32,
+    reset_after_ms: u64,
+    retry_after_ms: Option<u64>,
+    policy: u8,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum HexKey {
+    Plain(String),
+    Parts(Vec<String>),
+}
+
+impl Line {
+    fn new(key: KeyRef<'_>, now_ms: u64, decision: &Decision) -> Line {
+        let ahead_ms = decision.at_ms.saturating_sub(now_ms);
+        Line {
+            key: match key.is_parts() {
+                true => HexKey::Parts(key::parts(key.bytes()).into_iter().map(hex).collect()),
+                false => HexKey::Plain(hex(key.bytes())),
+            },
+            cost: decision.cost,
+            at_ms: decision.at_ms,
+            kind: decision.kind.as_str(),
+            limit: decision.limit,
+            remaining: decision.remaining,
+            reset_after_ms: decision.reset_after_ms.saturating_sub(ahead_ms),
+            retry_after_ms: decision.retry_after_ms.map(|wait_ms| wait_ms.saturating_sub(ahead_ms)),
+            policy: decision.policy,
         }
-        line.push(']');
-    } else {
-        line.push('"');
-        write_hex(key.bytes(), line);
-        line.push('"');
-    }
-    write_number(",\"cost\":", u64::from(decision.cost), line);
-    write_number(",\"at_ms\":", decision.at_ms, line);
-    line.push_str(",\"kind\":\"");
-    line.push_str(decision.kind.as_str());
-    line.push('"');
-    write_number(",\"limit\":", u64::from(decision.limit), line);
-    write_number(",\"remaining\":", u64::from(decision.remaining), line);
-    write_number(",\"reset_after_ms\":", decision.reset_after_ms.saturating_sub(ahead_ms), line);
-    match decision.retry_after_ms {
-        Some(wait_ms) => write_number(",\"retry_after_ms\":", wait_ms.saturating_sub(ahead_ms), line),
-        None => line.push_str(",\"retry_after_ms\":null"),
-    }
-    write_number(",\"policy\":", u64::from(decision.policy), line);
-    line.push_str("}\n");
-}
-
-fn write_number(name: &str, number: u64, line: &mut String) {
-    line.push_str(name);
-    line.push_str(&number.to_string());
-}
-
-fn write_hex(bytes: &[u8], text: &mut String) {
-    const DIGITS: [char; 16] = ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'];
-    for byte in bytes {
-        text.push(DIGITS[usize::from(byte >> 4)]);
-        text.push(DIGITS[usize::from(byte & 15)]);
     }
 }
 
@@ -109,9 +106,7 @@ mod tests {
     use ratelimit_core::{AsKey, Key, Limiter};
 
     fn line(key: impl AsKey, now_ms: u64, decision: &Decision) -> String {
-        let mut line = String::new();
-        write_line(key.as_key(), now_ms, decision, &mut line);
-        line
+        serde_json::to_string(&Line::new(key.as_key(), now_ms, decision)).unwrap() + "\n"
     }
 
     #[test]
