@@ -17,8 +17,5 @@ pub(crate) fn bar(sources: &[Source]) -> ProgressBar {
         Some(_) => "replaying [{bar:32}] {bytes} of {total_bytes}, {eta} to go",
         None => "replaying {spinner} {bytes}, {bytes_per_sec}",
     };
-    match ProgressStyle::with_template(template) {
-        Ok(style) => bar.with_style(style.progress_chars("=> ")),
-        Err(_) => bar,
-    }
+    bar.with_style(ProgressStyle::with_template(template).expect("the template is valid").progress_chars("=> "))
 }

@@ -1,16 +1,10 @@
 //! Formats numbers, durations and log text for display.
 
+use indicatif::{DecimalBytes, HumanCount};
+
 /// Returns a number with commas between thousands.
 pub(crate) fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
-    for (at, digit) in digits.char_indices() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
+    HumanCount(number).to_string()
 }
 
 /// Returns a number with its noun, as in `2 lines`.
@@ -43,13 +37,9 @@ pub(crate) fn span(ms: u64) -> String {
     }
 }
 
-/// Returns a size in its largest unit, rounded down to a tenth.
+/// Returns a size in its largest unit, as in `13.00 MB`.
 pub(crate) fn bytes(count: u64) -> String {
-    const UNITS: [(u64, &str); 4] = [(1_000_000_000_000, "TB"), (1_000_000_000, "GB"), (1_000_000, "MB"), (1000, "kB")];
-    match UNITS.into_iter().find(|&(size, _)| count >= size) {
-        Some((size, unit)) => format!("{}.{} {unit}", grouped(count / size), count % size / (size / 10)),
-        None => format!("{count} bytes"),
-    }
+    DecimalBytes(count).to_string()
 }
 
 /// Returns the first names of a list.

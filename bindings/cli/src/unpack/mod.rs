@@ -16,18 +16,20 @@ const HEAD: usize = 262;
 /// The maximum number of compression layers. Logs are sometimes compressed twice.
 const MAX_LAYERS: usize = 3;
 
-/// Files that are not read: their first bytes, where these are, and what the file is.
-const UNSUPPORTED: [(usize, &[u8], &str); 10] = [
-    (257, b"ustar", "a tar archive"),
-    (0, b"PK\x03\x04", "a zip archive"),
-    (0, b"7z\xbc\xaf\x27\x1c", "a 7z archive"),
-    (0, b"Rar!\x1a\x07", "a rar archive"),
-    (0, b"\x04\x22\x4d\x18", "packed with lz4"),
-    (0, b"LZIP", "packed with lzip"),
-    (0, b"\x5d\0\0", "packed with lzma"),
-    (0, b"\x1f\x9d", "packed with compress"),
-    (0, b"\xff\x06\0\0sNaPpY", "packed with snappy"),
-    (0, b"PAR1", "a Parquet file"),
+/// Compressed files and archives: infer's name for each type, and what the file is. Its other types are ignored, because
+/// a log can begin like one, as with `BM`.
+const PACKINGS: [(&str, &str); 11] = [
+    ("tar", "a tar archive"),
+    ("zip", "a zip archive"),
+    ("7z", "a 7z archive"),
+    ("rar", "a rar archive"),
+    ("gz", "packed with gzip"),
+    ("bz2", "packed with bzip2"),
+    ("xz", "packed with xz"),
+    ("zst", "packed with zstd"),
+    ("lz4", "packed with lz4"),
+    ("lz", "packed with lzip"),
+    ("Z", "packed with compress"),
 ];
 
 /// Why a file is not read.
@@ -44,37 +46,13 @@ impl From<io::Error> for Unreadable {
     }
 }
 
-/// How a file is compressed or archived.
-enum Packing {
-    Gzip,
-    Bzip2,
-    Xz,
-    Zstd,
-    /// What the file is, as in [`UNSUPPORTED`].
-    Unsupported(&'static str),
-}
-
-impl Packing {
-    /// Detects the packing from a file's first bytes.
-    fn of(head: &[u8]) -> Option<Packing> {
-        if let Some((_, _, what)) =
-            UNSUPPORTED.iter().find(|(at, magic, _)| head[head.len().min(*at)..].starts_with(magic))
-        {
-            return Some(Packing::Unsupported(what));
-        }
-        match head {
-            _ if head.starts_with(b"\x1f\x8b") => Some(Packing::Gzip),
-            _ if head.starts_with(b"BZh") => Some(Packing::Bzip2),
-            _ if head.starts_with(b"\xfd7zXZ\0") => Some(Packing::Xz),
-            _ if Zstd::is_at(head) => Some(Packing::Zstd),
-            _ => None,
-        }
-    }
+fn packing(head: &[u8]) -> Option<(&'static str, &'static str)> {
+    PACKINGS.into_iter().find(|(name, _)| infer::is(head, name))
 }
 
 /// Returns whether a file is compressed or an archive, also in a format that is not read.
 pub(crate) fn is_packed(bytes: impl Read) -> io::Result<bool> {
-    Ok(Packing::of(&head(bytes)?).is_some())
+    Ok(packing(&head(bytes)?).is_some())
 }
 
 fn head(bytes: impl Read) -> io::Result<Vec<u8>> {
@@ -87,14 +65,14 @@ fn head(bytes: impl Read) -> io::Result<Vec<u8>> {
 pub(crate) fn text(mut bytes: Bytes) -> Result<Bytes, Unreadable> {
     for _ in 0..MAX_LAYERS {
         let head = head(&mut bytes)?;
-        let packing = Packing::of(&head);
+        let packing = packing(&head);
         let whole: Bytes = Box::new(Cursor::new(head).chain(bytes));
         bytes = match packing {
-            Some(Packing::Gzip) => Box::new(MultiGzDecoder::new(whole)),
-            Some(Packing::Bzip2) => Box::new(MultiBzDecoder::new(whole)),
-            Some(Packing::Xz) => Box::new(XzReader::new(BufReader::new(whole), true)),
-            Some(Packing::Zstd) => Box::new(Zstd::new(whole)),
-            Some(Packing::Unsupported(what)) => return Err(Unreadable::Unsupported(what)),
+            Some(("gz", _)) => Box::new(MultiGzDecoder::new(whole)),
+            Some(("bz2", _)) => Box::new(MultiBzDecoder::new(whole)),
+            Some(("xz", _)) => Box::new(XzReader::new(BufReader::new(whole), true)),
+            Some(("zst", _)) => Box::new(Zstd::new(whole)),
+            Some((_, what)) => return Err(Unreadable::Unsupported(what)),
             // Keys are bytes, so those that are not valid UTF-8 must stay distinct.
             None => return Ok(Box::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).build(whole))),
         };
@@ -117,7 +95,7 @@ mod tests {
 
     #[test]
     fn text_is_returned_as_it_is() {
-        for text in ["", "a", "203.0.113.7 - -\n", "BZip", "(log)"] {
+        for text in ["", "a", "203.0.113.7 - -\n", "BZip", "BMW - -", "(log)"] {
             assert_eq!(read(text.as_bytes()).as_deref(), Ok(text));
         }
     }
@@ -127,5 +105,10 @@ mod tests {
         let tar = [&[b'x'; 257][..], b"ustar\0"].concat();
         assert_eq!(read(&tar).unwrap_err(), "a tar archive");
         assert_eq!(read(b"PK\x03\x04rest").unwrap_err(), "a zip archive");
+        assert_eq!(read(b"7z\xbc\xaf\x27\x1c").unwrap_err(), "a 7z archive");
+        assert_eq!(read(b"Rar!\x1a\x07\x01\0").unwrap_err(), "a rar archive");
+        assert_eq!(read(b"\x04\x22\x4d\x18").unwrap_err(), "packed with lz4");
+        assert_eq!(read(b"LZIP").unwrap_err(), "packed with lzip");
+        assert_eq!(read(b"\x1f\x9d").unwrap_err(), "packed with compress");
     }
 }

@@ -12,11 +12,6 @@ pub(super) struct Zstd {
 }
 
 impl Zstd {
-    /// Returns whether these leading bytes are zstd. The first frame may be a skippable one.
-    pub(super) fn is_at(head: &[u8]) -> bool {
-        matches!(head, [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..])
-    }
-
     pub(super) fn new(packed: Bytes) -> Zstd {
         Zstd { packed: BufReader::new(packed), frame: FrameDecoder::new() }
     }

@@ -133,7 +133,7 @@ fn memory_is_given_for_one_key_and_for_all() {
     let per_key = json["bytes_per_identity_at_worst"].as_u64().unwrap();
     assert_eq!(json["bytes_at_worst"], json!(per_key * 100_000));
     let text = ratelimit(&["explain", "100/minute", "--max-identities", "1"]).ok();
-    assert!(text.contains(&format!("at most about {per_key} bytes with 1 key\n")), "{text}");
+    assert!(text.contains(&format!("at most about {per_key} B with 1 key\n")), "{text}");
     let error = ratelimit(&["explain", "100/minute", "--max-identities", "0"]).failed(2);
     assert!(error.contains("max_identities is 0"), "{error}");
 }

@@ -33,7 +33,7 @@ fn a_fit_server_passes_with_one_line_per_check() {
     assert!(lines[4].contains(" round trip ") && lines[4].contains(" ms"), "{out}");
     assert_eq!(lines[5], "  ok       eviction     noeviction");
     assert_eq!(lines[6], "  ok       persistence  append-only file");
-    assert!(lines[7].starts_with("  ok       free space ") && lines[7].contains("of 100.0 MB free"), "{out}");
+    assert!(lines[7].starts_with("  ok       free space ") && lines[7].contains("of 100.00 MB free"), "{out}");
     assert!(lines[8].starts_with("  ok       clock ") && lines[8].ends_with(" this machine"), "{out}");
     assert_eq!(lines[9], "  ok       calendar     calendar limits have the append-only file");
 }
@@ -98,7 +98,7 @@ fn an_evicting_server_fails() {
 #[ignore = "needs redis"]
 fn a_full_server_fails() {
     let server = redis(&["--maxmemory", "1"]);
-    Report::of(&server.url()).expect("write", "failed", "raise maxmemory").expect("free_space", "failed", "0 bytes of");
+    Report::of(&server.url()).expect("write", "failed", "raise maxmemory").expect("free_space", "failed", "0 B of");
 }
 
 #[tokio::test]
