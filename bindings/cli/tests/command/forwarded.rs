@@ -266,3 +266,15 @@ fn a_proxy_in_traefiks_client_host_does_not_hide_the_visitor() {
     let report = replay(&log(line, "10.0.0.9", "").repeat(20), &[]);
     assert!(report["warnings"].to_string().contains("private addresses"), "{report}");
 }
+
+#[test]
+fn the_host_header_of_lighttpd_is_not_the_client() {
+    let replay = |before: fn(u32) -> String| {
+        let line = |number| format!("{} - [17/May/2026:10:05:01 +0000] \"GET / HTTP/1.1\" 200 5\n", before(number));
+        crate::replay_with(&["-", "--limit", "10/minute"], String::from_iter((1..=40).map(line)).as_bytes())
+    };
+    let report = replay(|number| format!("203.0.113.{number} 192.0.2.10"));
+    assert_eq!(json!([report["identities"], report["limits"][0]["denied"], report["warnings"]]), json!([40, 0, []]));
+    let behind_cdn = replay(|number| format!("192.0.2.10 203.0.113.{number}"));
+    assert!(behind_cdn["warnings"][0].as_str().unwrap().contains("--format"), "{behind_cdn}");
+}
