@@ -29,6 +29,7 @@ mod outputs;
 mod parser;
 mod passwords;
 mod plot;
+mod prefix;
 mod progress;
 mod query;
 mod read_log;

@@ -1,11 +1,13 @@
 //! Turns the lines of one log into a batch of requests: their keys, times and costs.
 
 use crate::failure::Failure;
+use crate::field::Field;
 use crate::lines::{LONGEST_LINE, Line};
 use crate::log::{self, Choice, Fault, Format, Kind, Layout, LineReader, Read, Record, Table};
 use crate::order::Order;
+use crate::prefix;
 use crate::query::Query;
-use crate::read_log::{Parsed, ReadLog};
+use crate::read_log::{PROBED, Parsed, ReadLog};
 use crate::repeats::Repeats;
 use crate::source::Source;
 use crate::text;
@@ -118,16 +120,22 @@ impl<'a> Parser<'a> {
     pub(crate) fn line(&mut self, line: &Line<'_>, number: u64) -> Result<(), Failure> {
         let Line::Bytes(bytes) = line else { return self.log.reject_line(number, &Fault::TooLong(LONGEST_LINE), b"") };
         // A file can consist of several, each with a byte order mark.
-        let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
+        let bytes = &*text::without_colours(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes));
         let Some(table) = &mut self.table else {
             return match self.log_line(bytes, number) {
                 Ok(()) => Ok(()),
                 Err((fault, rest)) if self.log.layout.is_some() => self.log.reject_line(number, &fault, rest),
-                Err((fault, rest)) => match self.header(bytes) {
-                    Some(Ok(())) => Ok(()),
-                    Some(Err(fault)) => self.log.reject_line(number, &fault, rest),
-                    None => self.log.reject_line(number, &fault, rest),
-                },
+                Err((fault, rest)) => {
+                    if self.log.first_prefixed.is_none() && self.log.bad < PROBED {
+                        let prefix = prefix::of_bad_line(bytes, &self.query.reader);
+                        self.log.first_prefixed = prefix.map(|prefix| (number, prefix::reason(prefix)));
+                    }
+                    match self.header(bytes) {
+                        Some(Ok(())) => Ok(()),
+                        Some(Err(fault)) => self.log.reject_line(number, &fault, rest),
+                        None => self.log.reject_line(number, &fault, rest),
+                    }
+                }
             };
         };
         let (read, number) = (table.read(bytes, number, &mut self.record), table.row_line());
@@ -211,6 +219,18 @@ impl<'a> Parser<'a> {
         self.reader.layout().map_or(Format::Csv, |layout| layout.format)
     }
 
+    /// Fails if the key has a client's address, and a prefix of the line is joined to that.
+    fn reject_prefix(&mut self, line: u64, text: &[u8]) -> Result<(), Fault> {
+        let is_address = |field: &Field| matches!(field, Field::Ip(_) | Field::Forwarded(_));
+        let client = self.query.keys.fields().iter().position(is_address).and_then(|index| self.record.value(index));
+        let Some(prefix) = client.and_then(|client| prefix::of_client(text, self.format(), client)) else {
+            return Ok(());
+        };
+        self.log.prefixed += 1;
+        self.log.first_prefixed.get_or_insert_with(|| (line, prefix::reason(prefix)));
+        Err(Fault::Message(prefix::reason(prefix)))
+    }
+
     /// Adds the request in the record, if it has a key and a cost.
     fn request(&mut self, line: u64, text: &[u8]) -> Result<(), Fault> {
         let cost = match self.query.cost {
@@ -224,7 +244,13 @@ impl<'a> Parser<'a> {
                 }
                 None => (self.reader.layout().cloned(), self.reader.names(text)),
             };
+            if self.reader.layout().is_some_and(|layout| layout.headers.is_empty())
+                && let Some(prefix) = prefix::of_header(text, &self.query.reader, &self.record)
+            {
+                return Err(Fault::Fatal(prefix::reason(prefix)));
+            }
         }
+        self.reject_prefix(line, text)?;
         let key_start = self.keys.len();
         let parsed = if cost == 0 {
             Parsed::NoCost

@@ -26,6 +26,10 @@ pub(crate) struct ReadLog {
     pub(crate) bad: u64,
     /// The first of them: number and reason.
     pub(crate) first_bad: Vec<(u64, String)>,
+    /// The number of bad lines whose client has a prefix.
+    pub(crate) prefixed: u64,
+    /// The first line that is bad because of a prefix: number and reason.
+    pub(crate) first_prefixed: Option<(u64, String)>,
     /// A NUL byte has ended a line.
     pub(crate) has_nul: bool,
     /// Requests whose client is in `X-Forwarded-For`.
@@ -78,6 +82,8 @@ impl ReadLog {
             lines: 0,
             bad: 0,
             first_bad: Vec::new(),
+            prefixed: 0,
+            first_prefixed: None,
             has_nul: false,
             forwarded: 0,
             doubts: Doubts::default(),
@@ -129,8 +135,13 @@ impl ReadLog {
         }
     }
 
-    /// Fails if this is not an access log: none of its first lines is a request.
+    /// Fails if this is not an access log: none of its first lines is a request, or its lines have a prefix.
     pub(crate) fn check(&self, ended: bool, format: Option<&Choice>, has_header: bool) -> Result<(), Failure> {
+        // Before IPv6, some line numbers are not recognized, so the other lines of such a log cannot be trusted. A few
+        // prefixes prove nothing, because clients can put them in a forwarding header.
+        if self.prefixed * 10 > self.lines && (ended || self.lines >= PROBED) {
+            self.reject_prefix()?;
+        }
         if self.layout.is_some() || self.bad == 0 {
             return Ok(());
         }
@@ -140,6 +151,7 @@ impl ReadLog {
             return Ok(());
         }
         let (line, reason) = self.first_bad.first().map_or((1, ""), |(line, reason)| (*line, &reason[..]));
+        self.reject_prefix()?;
         if self.has_nul {
             return Err(Failure::NoLog(format!(
                 "{}: the format is not known. The file has NUL bytes, so it is binary, or UTF-16 without a byte order \
@@ -163,6 +175,13 @@ impl ReadLog {
             );
         }
         Err(Failure::NoLog(message))
+    }
+
+    fn reject_prefix(&self) -> Result<(), Failure> {
+        match &self.first_prefixed {
+            Some((line, reason)) => Err(Failure::NoLog(format!("{}: line {line}: {reason}", self.source))),
+            None => Ok(()),
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Formats numbers, durations and log text for display.
 
 use indicatif::{DecimalBytes, HumanCount};
+use std::borrow::Cow;
 
 /// Returns a number with commas between thousands.
 pub(crate) fn grouped(number: u64) -> String {
@@ -61,6 +62,14 @@ pub(crate) fn printable(bytes: &[u8]) -> String {
         }
     }
     text
+}
+
+/// Removes a terminal's escape sequences.
+pub(crate) fn without_colours(line: &[u8]) -> Cow<'_, [u8]> {
+    match memchr::memchr(0x1b, line) {
+        Some(_) => Cow::Owned(anstream::adapter::strip_bytes(line).into_vec()),
+        None => Cow::Borrowed(line),
+    }
 }
 
 /// Returns whether a character can move the cursor or reorder a line.

@@ -11,6 +11,7 @@ use super::time::{self, CommonTime};
 use super::{Fault, Format, Kind, Record};
 use crate::field::Field;
 use memchr::{memchr, memchr_iter, memrchr};
+use ratelimit_core::http::Address;
 
 /// The names of the values, for messages.
 pub(super) const NAMES: [&str; 12] =
@@ -130,7 +131,13 @@ impl<'a> Line<'a> {
         // The time usually has 26 characters.
         let usual = before.len().checked_sub(27).filter(|&at| before[at] == b'[');
         let Some(open) = usual.or_else(|| memrchr(b'[', before)) else { return rule("no time in [brackets]") };
-        let Some(client) = Client::find(before[..open].trim_ascii_end()) else {
+        let front = &before[..open];
+        // Envoy's lines begin with the time, so a file name or a line number before it is not a client.
+        let is_prefix = || !front.contains(&b' ') && Address::parse(front.trim_ascii_end()).is_none();
+        if matches!(front.last(), Some(b':' | b'\t' | b'-')) && is_prefix() {
+            return Err(Fault::NoClient);
+        }
+        let Some(client) = Client::find(front.trim_ascii_end()) else {
             return Err(Fault::NoClient);
         };
         let Some(close) = quote(after) else { return rule("the \"request\" does not end") };

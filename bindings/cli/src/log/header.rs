@@ -2,6 +2,7 @@
 
 use super::members::trim_array;
 use super::{json, time};
+use crate::text::without_colours;
 use memchr::memchr;
 use std::borrow::Cow;
 
@@ -74,7 +75,8 @@ impl Header {
             }
             Header::Timestamp => timestamp(line),
             Header::JsonMember => {
-                return json::message(line).map(|(line, after)| Stripped { line: Cow::Owned(line), after });
+                let (line, after) = json::message(line)?;
+                return Some(Stripped { line: Cow::Owned(without_colours(&line).into_owned()), after });
             }
             Header::Words if trim_array(line).starts_with(b"{") => None,
             Header::Words => memchr::memmem::find(line, b" {\"").map(|at| &line[at + 1..]),

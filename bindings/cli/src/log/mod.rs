@@ -61,6 +61,10 @@ impl Record {
         self.spans.get(index).and_then(Clone::clone).map(|span| &self.text[span])
     }
 
+    pub(crate) fn has_values_of(&self, other: &Record) -> bool {
+        self.text == other.text && self.spans == other.spans
+    }
+
     /// Returns whether the line has a value for each field.
     fn is_complete(&self) -> bool {
         self.spans.iter().all(Option::is_some)

@@ -15,6 +15,7 @@ mod mixed_formats;
 mod order;
 mod outputs;
 mod plot;
+mod prefixes;
 mod report;
 mod sample_log;
 mod servers;
