@@ -29,9 +29,11 @@ def test_a_key_is_shown_blocked_and_reset(kind, request, tmp_path):
     service = ratelimit.shared(LIMIT, refusal_memory_ms=0, **where)
     service.check("ada", cost=2)
     service.check(("ada", "/login"), cost=5)
-    state, usage = key("show", "ada", **where).splitlines()
-    assert state == f"ada in {where['name']}: 3 of 5 left"
-    assert usage.startswith("  sliding 5/hour: 2 used, 3 left, more in 59 min")
+    assert key("show", "ada", **where).splitlines() == [
+        f"ada in {where['name']}: not blocked",
+        "  sliding 5/hour: 2 used",
+        "  if it has no plan (--with-limits): 3 of 5 left",
+    ]
     assert "0 of 5 left, the next call passes in 59 min" in key("show", "ada", "/login", **where)
     assert "48 of 50 left" in key("show", "ada", "--with-limits", "sliding 50/hour", **where)
     assert "write 2001:db8:1:2::/64" in key("block", "2001:db8:1:2::9", warns=True, **where)

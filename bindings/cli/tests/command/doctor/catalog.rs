@@ -44,6 +44,7 @@ fn service(url: &str, name: &str, limit: &str) -> Handle {
 fn an_operator_needs_only_the_url(url: &str) {
     assert!(ok(url, &["limits"]).starts_with("The catalog is empty"));
     assert!(fails(url, &["key", "show", "ada", "--name", "api"], 2).contains("no limit named \"api\""));
+    assert!(ok(url, &["key", "show", "ada"]).starts_with("The catalog is empty"));
     let api = service(url, "api", OLD);
     let _ = api.with_limits("sliding 5/day; sliding 50/30d by day").unwrap().charge("ada", 7).wait().unwrap();
     let _other = service(url, "a b\n\u{1b}[2J", "5/second");
@@ -93,6 +94,62 @@ fn in_a_directory_an_operator_needs_only_the_url() {
     an_operator_needs_only_the_url(&format!("file://{}", directory.path().display()));
 }
 
+fn one_command_shows_a_key_under_all_limits(url: &str) {
+    let (plan, quota) = ("sliding 5000000/30d by day", service(url, "quota", "sliding 20000/30d by day"));
+    assert!(quota.with_limits(plan).unwrap().check_cost("globex", 28_000).wait().unwrap().is_allowed());
+    let _ = service(url, "bans", "bucket 10 + 1/day").block("globex", 3_600_000).wait().unwrap();
+    let _login = service(url, "login", "sliding 5/day");
+
+    let text = ok(url, &["key", "show", "globex"]);
+    let starts = [
+        "globex in bans: blocked until 20",
+        "  bucket 10 + 1/day: 0 used at this refill rate when the block ends\n",
+        "  if it has no plan (--with-limits): the next call passes in ",
+        "globex in quota: not blocked\n",
+        "  sliding 20000/30d by day: 28,000 used\n",
+        "  if it has no plan (--with-limits): 0 of 20,000 left, the next call passes in ",
+        "no counts in: login\n",
+    ];
+    assert_eq!(text.lines().count(), starts.len(), "{text}");
+    assert!(text.split_inclusive('\n').zip(starts).all(|(line, start)| line.starts_with(start)), "{text}");
+
+    let json = |words: &[&str]| -> Value {
+        serde_json::from_str(&ok(url, &[&["key", "show", "globex", "--json"], words].concat())).unwrap()
+    };
+    let verdict = |json: &Value| json!([json["policies"], json["kind"], json["remaining"], json["usage"][0]["used"]]);
+    let (all, without_plan) = (json(&[]), json!([["sliding 20000/30d by day"], "denied", 0, 28_000]));
+    let names = json!([all["limits"][0]["name"], all["limits"][1]["name"], all["no_counts"]]);
+    assert_eq!((names, &verdict(&all["limits"][1])), (json!(["bans", "quota", ["login"]]), &without_plan));
+    assert_eq!(verdict(&json(&["--name", "quota"])), without_plan);
+    let with_plan = json(&["--name", "quota", "--with-limits", plan]);
+    assert_eq!(verdict(&with_plan), json!([[plan], "allowed", 4_972_000, 28_000]));
+    let blocked = ok(url, &["key", "block", "globex", "--name", "quota"]);
+    assert!(blocked.starts_with("globex in quota: blocked until ") && !blocked.contains("passes"), "{blocked}");
+
+    let unused = ok(url, &["key", "show", "2001:db8::1"]);
+    assert!(unused.starts_with("no counts in: bans, login, quota\n") && unused.contains("2001:db8::/64"), "{unused}");
+    let _ = service(url, "login", "sliding 6/day").check("ada").wait();
+    assert!(ok(url, &["key", "show", "ada"]).starts_with("ada in login (limit last used 20"));
+    for words in [&["reset", "ada"][..], &["block", "ada"], &["list"], &["show", "ada", "--with-limits", plan]] {
+        assert!(fails(url, &[&["key"], words].concat(), 2).contains("--name"), "{words:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs redis"]
+fn in_redis_one_command_shows_a_key_under_all_limits() {
+    let server = Server::start("redis-server", &[]);
+    server.add_documented_user();
+    one_command_shows_a_key_under_all_limits(&format!("redis://limits:password@127.0.0.1:{}/2", server.port));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn in_a_directory_one_command_shows_a_key_under_all_limits() {
+    let directory = tempfile::tempdir().unwrap();
+    one_command_shows_a_key_under_all_limits(&format!("file://{}", directory.path().display()));
+}
+
 #[test]
 #[ignore = "needs redis"]
 fn a_limit_that_is_not_in_the_catalog_needs_force_or_an_existing_key() {
@@ -103,7 +160,7 @@ fn a_limit_that_is_not_in_the_catalog_needs_force_or_an_existing_key() {
     let _service = service(url, "api", OLD);
     assert!(fails(url, &block, 2).contains("--force"));
     let shown = ok(url, &["key", "show", "ada", "--name", "api", "--limit", NEW]);
-    assert!(shown.starts_with("ada in api: 200 of 200 left") && shown.contains(OLD), "{shown}");
+    assert!(shown.contains(": 200 of 200 left") && shown.contains(OLD), "{shown}");
     assert!(ok(url, &[&block[..], &["--force"]].concat()).starts_with("ada in api: blocked"));
     assert!(ok(url, &["key", "reset", "bob", "--name", "api", "--limit", NEW]).starts_with("bob in api: reset"));
     assert_eq!(limits(url), [json!(["api", OLD])]);

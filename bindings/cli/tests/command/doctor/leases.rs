@@ -29,18 +29,29 @@ fn shows_and_resets(url: &str) {
         thread::sleep(Duration::from_millis(20));
     }
 
-    assert_eq!(ok(&["show", "ada"]), "ada in jobs: 2 places used\n");
-    assert_eq!(json("show"), json!({ "blocked": false, "blocked_until_ms": null, "usage": usage(2) }));
+    assert_eq!(ok(&["show", "ada"]), "ada in jobs: 2 places used (concurrency limit)\n");
+    assert_eq!(
+        json("show"),
+        json!({ "blocked": false, "blocked_until_ms": null, "policies": null, "usage": usage(2) })
+    );
+    let all =
+        |words: &[&str]| run(Command::new(env!("CARGO_BIN_EXE_ratelimit")).args(words).env("RATELIMIT_STORE", url)).1;
+    assert_eq!(all(&["key", "show", "ada"]), ok(&["show", "ada"]));
+    for text in [all(&["limits"]), ok(&["list"])] {
+        assert!(text.contains("  concurrency limit, leases of 1 h  ") && !text.contains(['%', '/']), "{text}");
+    }
+    assert!(all(&["limits", "--json"]).contains(r#""lease_ms":3600000"#));
+    assert_eq!(serde_json::from_str::<Value>(&ok(&["list", "--json"])).unwrap()["keys"][0]["usage"], usage(2));
     assert_eq!(ok(&["reset", "bob"]), "bob in jobs: no place was used\n");
     assert!(ok(&["reset", "ada"]).starts_with("ada in jobs: reset\n  freed 2 places; "));
     assert_eq!(json("show")["usage"], usage(0));
     // A process counts its own live leases, whatever the store says.
     drop(leases);
     let _third = acquire().unwrap();
-    assert_eq!(json("reset"), json!({ "was_stored": true, "usage": usage(1) }));
+    assert_eq!(json("reset"), json!({ "was_stored": true, "policies": null, "usage": usage(1) }));
 
-    ok(&["block", "ada"]);
-    assert!(ok(&["show", "ada"]).starts_with("ada in jobs: blocked; ") && acquire().is_err());
+    assert_eq!(json("block")["limit"], Value::Null);
+    assert!(ok(&["show", "ada"]).starts_with("ada in jobs: blocked until ") && acquire().is_err());
     assert!(ok(&["reset", "ada"]).contains("lifted a block") && acquire().is_ok());
 }
 
