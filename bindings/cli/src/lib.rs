@@ -5,52 +5,26 @@
 
 #![forbid(unsafe_code)]
 
-mod address;
 mod args;
-mod batch;
 mod calendar;
-mod decisions;
 mod doctor;
 mod explain;
 mod failure;
-mod field;
-mod format_mix;
-mod identity;
-mod key;
+mod key_parts;
 mod limit;
-mod lines;
-mod log;
-mod merge;
-mod neighbours;
 #[cfg(test)]
 mod option_tables;
-mod order;
-mod outputs;
-mod parser;
 mod passwords;
-mod plot;
-mod prefix;
-mod progress;
-mod query;
-mod read_log;
-mod repeats;
 mod replay;
-mod report;
-mod requests;
-mod simulation;
-mod source;
 mod stored;
 mod text;
-mod timeline;
-mod unpack;
 mod usage;
 
-use args::{Cli, Command, ExplainArgs, ReplayArgs};
+use args::{Cli, Command};
 use clap::{CommandFactory, Parser};
 use doctor::DoctorArgs;
-use explain::Explanation;
+use explain::{ExplainArgs, Explanation};
 use failure::Failure;
-use report::Report;
 use std::ffi::OsString;
 use std::io::{Write, stderr, stdout};
 
@@ -89,7 +63,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> u8 {
 
 fn execute(command: Command) -> Result<(), Failure> {
     match command {
-        Command::Replay(args) => print(&replay_report(&args)?),
+        Command::Replay(args) => print(&replay::report(&args)?),
         Command::Explain(args) => print(&explanation(&args)?),
         Command::Limits(args) => print(&stored::limits(&args)?),
         Command::Key(command) => print(&stored::run(&command)?),
@@ -102,16 +76,6 @@ fn execute(command: Command) -> Result<(), Failure> {
         }
         Command::Man { subcommand } => print_bytes(&manual(subcommand.as_deref())?),
     }
-}
-
-/// Replays logs, draws the plot if there is one, and returns the report.
-fn replay_report(args: &ReplayArgs) -> Result<String, Failure> {
-    let replayed = replay::replay(args)?;
-    if let Some(path) = &args.plot {
-        plot::draw(path, args.key.text(), &replayed)?;
-    }
-    let report = Report::new(args, &replayed);
-    if args.json { report.json().map_err(|error| Failure::output(error.into())) } else { Ok(report.to_string()) }
 }
 
 /// Returns the explanation of a limit.

@@ -43,6 +43,11 @@ fn pointed(text: &str, offset: usize) -> String {
     format!("  {}\n  {:column$}^", text::printable(text.as_bytes()), "")
 }
 
+/// Reads a number. The core checks its range.
+pub(crate) fn rows(text: &str) -> Result<u64, &'static str> {
+    text.parse().map_err(|_| "must be a whole number from 1 to 4294967295")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

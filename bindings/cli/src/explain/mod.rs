@@ -1,10 +1,12 @@
 //! Explains a limit: how many requests it allows, and how much memory it needs.
 
+mod args;
 mod bound;
 mod debt;
 mod words;
 
-use crate::args::ExplainArgs;
+pub(crate) use args::ExplainArgs;
+
 use crate::failure::Failure;
 use bound::PolicyParams;
 use debt::Debt;

@@ -1,6 +1,6 @@
 //! A key that was found in a store. It is text from a client, so it is never printed as it is.
 
-use crate::key;
+use crate::key_parts;
 use crate::text::{controls_terminal, printable};
 use serde_json::{Value, json};
 
@@ -27,7 +27,7 @@ impl ListedKey {
     pub(super) fn arguments(&self) -> String {
         match self {
             ListedKey::Plain(bytes) => quoted(bytes),
-            ListedKey::Parts(joined) => Vec::from_iter(key::parts(joined).into_iter().map(quoted)).join(" "),
+            ListedKey::Parts(joined) => Vec::from_iter(key_parts::parts(joined).into_iter().map(quoted)).join(" "),
             ListedKey::Digest(digest) => format!("(SHA-256 {digest})"),
         }
     }
@@ -38,7 +38,7 @@ impl ListedKey {
         match self {
             ListedKey::Plain(bytes) => json!({ "key": text(bytes), "sha256": null }),
             ListedKey::Parts(joined) => {
-                json!({ "key": Value::from_iter(key::parts(joined).into_iter().map(text)), "sha256": null })
+                json!({ "key": Value::from_iter(key_parts::parts(joined).into_iter().map(text)), "sha256": null })
             }
             ListedKey::Digest(digest) => json!({ "key": null, "sha256": digest }),
         }
