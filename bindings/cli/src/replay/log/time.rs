@@ -2,6 +2,7 @@
 
 use super::{Fault, dates};
 use crate::calendar;
+use jiff::civil::Time;
 use jiff::fmt::strtime::{self, BrokenDownTime};
 use jiff::tz::Offset;
 use memchr::memchr;
@@ -15,27 +16,42 @@ const NO_TIME: Fault =
 /// Apache and nginx. HAProxy adds the decimals.
 const COMMON: &str = "%d/%b/%Y:%T%.f";
 
-/// Reads the time of a common log, `17/May/2015:10:05:03 +0000`. Most lines have the same second as the line before.
+/// Reads the time of a common log, `17/May/2015:10:05:03 +0000`. Most lines have the same second as the line before, or
+/// at least the same day and zone.
 #[derive(Clone, Debug)]
 pub(super) struct CommonTime {
     text: [u8; 26],
     unix_ms: u64,
+    /// The start of that day in that zone, unless the text has another form.
+    midnight_ms: Option<u64>,
 }
 
 impl CommonTime {
     pub(super) fn new() -> CommonTime {
-        CommonTime { text: *b"01/Jan/1970:00:00:00 +0000", unix_ms: 0 }
+        CommonTime { text: *b"01/Jan/1970:00:00:00 +0000", unix_ms: 0, midnight_ms: Some(0) }
     }
 
     /// Reads a time that is the whole of `text`.
     pub(super) fn read(&mut self, text: &[u8]) -> Result<u64, Fault> {
-        if text != self.text {
-            let unix_ms = any(text)?;
-            let Ok(text) = text.try_into() else { return Ok(unix_ms) };
-            *self = CommonTime { text, unix_ms };
+        if text == self.text {
+            return Ok(self.unix_ms);
         }
-        Ok(self.unix_ms)
+        let Ok(text) = text.try_into() else { return any(text) };
+        let clock_ms = ms_of_day(&text);
+        let is_same_day = text[..12] == self.text[..12] && text[20..] == self.text[20..];
+        let unix_ms = match (self.midnight_ms, clock_ms) {
+            (Some(midnight_ms), Some(clock_ms)) if is_same_day => midnight_ms + clock_ms,
+            _ => any(&text)?,
+        };
+        *self = CommonTime { text, unix_ms, midnight_ms: clock_ms.and_then(|clock_ms| unix_ms.checked_sub(clock_ms)) };
+        Ok(unix_ms)
     }
+}
+
+/// Reads the `10:05:03` of a common log's time.
+fn ms_of_day(text: &[u8; 26]) -> Option<u64> {
+    let clock = strtime::parse("%H:%M:%S", text[11..20].strip_prefix(b":")?).ok()?.to_time().ok()?;
+    clock.duration_since(Time::midnight()).as_millis().try_into().ok()
 }
 
 /// Reads the first of several times, and returns it with its text. A `ctime` has no zone, so it is only a fallback. A
