@@ -90,6 +90,13 @@ fn a_prefix_is_found_before_each_kind_of_client() {
 }
 
 #[test]
+fn line_numbers_that_can_begin_an_ipv6_address_are_found_by_the_other_lines() {
+    let log = common("2001:db8::1", 1).repeat(3) + &common("203.0.113.7", 1);
+    let error = decisions(&prefixed(&log, |number| format!("240{number}:"))).unwrap_err();
+    assert!(error.contains("line 4: the line begins with \"2404:\""), "{error}");
+}
+
+#[test]
 fn a_prefix_is_found_under_a_format_and_is_harmless_without_an_address_in_the_key() {
     let log = "7:203.0.113.7 1431857103 /a\n";
     let replay = ["replay", "-", "--limit", "1/minute", "--format", "$remote_addr $msec $uri"];

@@ -12,17 +12,18 @@ use ratelimit_core::http::Address;
 const LONGEST_CLIENT: usize = 255;
 
 /// Returns the prefix that is joined to the client at the start of a line. `client` is the value that was read.
-pub(crate) fn of_client<'a>(line: &'a [u8], format: Format, client: &[u8]) -> Option<&'a [u8]> {
+pub(crate) fn of_client<'a>(line: &'a [u8], format: Format, client: &'a [u8]) -> Option<&'a [u8]> {
     let line = line.trim_ascii_start();
-    let word = match format {
+    let front = match format {
         // These logs are searched for their client, so a prefix can also make another word the client.
-        Format::Common | Format::Combined => &line[..memchr3(b' ', b',', b'"', line)?],
-        _ if line.starts_with(client) => &line[..memchr(b',', client).unwrap_or(client.len())],
+        Format::Common | Format::Combined => line,
+        _ if line.starts_with(client) => client,
         _ => return None,
     };
-    if memchr3(b':', b'\t', b'-', word).is_none() || is_address(word) {
+    if begins_with_plain_address(front) {
         return None;
     }
+    let word = &front[..memchr3(b' ', b',', b'"', front).unwrap_or(front.len())];
     // Any other word can be a server's own name, such as `web-10.0.0.5`.
     let is_key = client.starts_with(word);
     let is_end = |at: &usize| match (word[*at], &word[at + 1..]) {
@@ -32,7 +33,17 @@ pub(crate) fn of_client<'a>(line: &'a [u8], format: Format, client: &[u8]) -> Op
         _ => false,
     };
     let end = (word.len().saturating_sub(LONGEST_CLIENT + 1)..word.len()).find(is_end)?;
-    Some(&word[..=end])
+    (!is_address(word)).then(|| &word[..=end])
+}
+
+/// Recognizes the start of nearly all lines without parsing an address.
+fn begins_with_plain_address(text: &[u8]) -> bool {
+    let end = match text {
+        [b':', b':', ..] => return true,
+        [b'2' | b'3' | b'f', _, _, _, b':', ..] => text.iter().find(|byte| !byte.is_ascii_hexdigit() && **byte != b':'),
+        _ => text.iter().find(|byte| !byte.is_ascii_digit() && **byte != b'.'),
+    };
+    matches!(end, None | Some(b' '))
 }
 
 /// Returns the prefix without which an `unused` reader accepts a line that it has rejected.
@@ -72,6 +83,10 @@ pub(crate) fn reason(prefix: &[u8]) -> String {
 /// Returns whether a text is an address that a client can have. `12:2001:db8::1` is not: global IPv6 is in 2000::/3,
 /// and only the notations of IPv4 and of this machine begin with another decimal number.
 fn is_address(text: &[u8]) -> bool {
+    // This spares the port of a virtual host the parser.
+    if text.iter().all(u8::is_ascii_digit) {
+        return false;
+    }
     let first_group = memchr(b':', text).and_then(|colon| str::from_utf8(&text[..colon]).ok()?.parse::<u32>().ok());
     matches!(first_group, None | Some(0 | 64 | 2000..4000)) && Address::parse(text).is_some()
 }
