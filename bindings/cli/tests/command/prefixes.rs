@@ -4,12 +4,12 @@ use crate::{common, ratelimit_with, replay_with, root};
 use serde_json::{Value, json};
 use std::fs;
 
-/// What `grep` over several files, `grep -n`, both, and `cat -n` write before the line with a number.
+/// What `grep` over several files, `cat -n`, and `grep -n` over one or several files write before the line with a number.
 const PREFIXES: [fn(usize) -> String; 4] = [
     |number| format!("logs/access.log.{}:", number % 2),
+    |number| format!("{number:6}\t"),
     |number| format!("{number}:"),
     |number| format!("access.log:{number}:"),
-    |number| format!("{number:6}\t"),
 ];
 
 fn prefixed(log: &str, prefix: impl Fn(usize) -> String) -> String {
@@ -68,7 +68,7 @@ fn a_sample_with_a_prefix_has_the_same_decisions_or_is_refused_for_it() {
 }
 
 #[test]
-fn a_prefix_is_found_before_each_kind_of_client() {
+fn before_each_kind_of_client_a_prefix_is_removed_or_named() {
     for client in [
         "203.0.113.7",
         "203.0.113.7:51234",
@@ -81,9 +81,11 @@ fn a_prefix_is_found_before_each_kind_of_client() {
     ] {
         let log = common(client, 1).repeat(3);
         assert_eq!(decisions(&log).unwrap()[1], 0, "{client}");
-        for prefix in PREFIXES {
-            let error = decisions(&prefixed(&log, prefix)).unwrap_err();
-            let shown = prefix(1).trim_start().replace('\t', "\\t");
+        for prefix in &PREFIXES[..2] {
+            assert_eq!(decisions(&prefixed(&log, prefix)), decisions(&log), "{client} after {}", prefix(1));
+        }
+        for prefix in &PREFIXES[2..] {
+            let (error, shown) = (decisions(&prefixed(&log, prefix)).unwrap_err(), prefix(1));
             assert!(error.contains(&format!("line 1: the line begins with \"{shown}\"")), "{client}: {error}");
         }
     }
@@ -102,6 +104,11 @@ fn a_prefix_is_found_under_a_format_and_is_harmless_without_an_address_in_the_ke
     let replay = ["replay", "-", "--limit", "1/minute", "--format", "$remote_addr $msec $uri"];
     assert!(ratelimit_with(&replay, log.as_bytes()).failed(2).contains("begins with \"7:\""));
     assert_eq!(replay_with(&[&replay[1..], &["--key", "path"]].concat(), log.as_bytes())["requests"], 1);
+}
+
+#[test]
+fn a_prefix_is_found_in_the_rows_of_a_table() {
+    assert!(decisions("ip,time\n7:203.0.113.7,1431857103\n").unwrap_err().contains("begins with \"7:\""));
 }
 
 #[test]

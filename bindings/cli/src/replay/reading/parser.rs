@@ -139,7 +139,7 @@ impl<'a> Parser<'a> {
             };
         };
         let (read, number) = (table.read(bytes, number, &mut self.record), table.row_line());
-        match read.and_then(|read| if read == Read::Nothing { Ok(()) } else { self.request(number, bytes) }) {
+        match read.and_then(|read| if read == Read::Nothing { Ok(()) } else { self.row_request(bytes, number) }) {
             Ok(()) => Ok(()),
             Err(_) if matches!(self.header(bytes), Some(Ok(()))) || self.is_log_after_all(bytes, number) => Ok(()),
             Err(fault) => self.log.reject_line(number, &fault, bytes),
@@ -180,10 +180,22 @@ impl<'a> Parser<'a> {
     /// Reads the first request in a line or in a part of one.
     fn first_request(&mut self, text: &[u8], number: u64) -> Result<Read, Fault> {
         let read = self.reader.read(text, &mut self.record)?;
-        if read != Read::Nothing {
-            self.request(number, text)?;
+        if read == Read::Nothing {
+            return Ok(read);
         }
-        Ok(read)
+        match self.prefix_of_client(text) {
+            Some(prefix) if prefix::is_removable(prefix) => self.first_request(&text[prefix.len()..], number),
+            Some(prefix) => Err(self.prefix_fault(number, prefix)),
+            None => self.request(number, text).map(|()| read),
+        }
+    }
+
+    /// Adds the request of a table's row.
+    fn row_request(&mut self, row: &[u8], number: u64) -> Result<(), Fault> {
+        match self.prefix_of_client(row.trim_ascii_start()) {
+            Some(prefix) => Err(self.prefix_fault(number, prefix)),
+            None => self.request(number, row),
+        }
     }
 
     /// Starts a table if the line is a header. Lines above the first table are its title and do not count as bad.
@@ -219,16 +231,18 @@ impl<'a> Parser<'a> {
         self.reader.layout().map_or(Format::Csv, |layout| layout.format)
     }
 
-    /// Fails if the key has a client's address, and a prefix of the line is joined to that.
-    fn reject_prefix(&mut self, line: u64, text: &[u8]) -> Result<(), Fault> {
+    /// Returns the prefix of a line, if it is joined to a client's address that is part of the key.
+    fn prefix_of_client<'l>(&self, text: &'l [u8]) -> Option<&'l [u8]> {
         let is_address = |field: &Field| matches!(field, Field::Ip(_) | Field::Forwarded(_));
-        let client = self.query.keys.fields().iter().position(is_address).and_then(|index| self.record.value(index));
-        let Some(prefix) = client.and_then(|client| prefix::of_client(text, self.format(), client)) else {
-            return Ok(());
-        };
+        let client = self.record.value(self.query.keys.fields().iter().position(is_address)?)?;
+        prefix::of_client(text, self.format(), client)
+    }
+
+    /// Counts a line whose prefix cannot be removed, and returns its fault.
+    fn prefix_fault(&mut self, line: u64, prefix: &[u8]) -> Fault {
         self.log.prefixed += 1;
         self.log.first_prefixed.get_or_insert_with(|| (line, prefix::reason(prefix)));
-        Err(Fault::Message(prefix::reason(prefix)))
+        Fault::Message(prefix::reason(prefix))
     }
 
     /// Adds the request in the record, if it has a key and a cost.
@@ -250,7 +264,6 @@ impl<'a> Parser<'a> {
                 return Err(Fault::Fatal(prefix::reason(prefix)));
             }
         }
-        self.reject_prefix(line, text)?;
         let key_start = self.keys.len();
         let parsed = if cost == 0 {
             Parsed::NoCost

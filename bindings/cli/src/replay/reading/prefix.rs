@@ -1,7 +1,6 @@
 //! The file names and line numbers that `grep` and `cat -n` put before a log's lines.
 //!
-//! They cannot be removed, because `2400:2001:db8::1` is both a line number with an address and another address. They
-//! are only recognized, so that no key is wrong because of one.
+//! They are removed where that is safe. Otherwise they are only recognized, so that no key is wrong because of one.
 
 use crate::replay::log::{Format, LineReader, Record};
 use crate::text::printable;
@@ -11,13 +10,12 @@ use ratelimit_core::http::Address;
 /// No address or host name is longer.
 const LONGEST_CLIENT: usize = 255;
 
-/// Returns the prefix that is joined to the client at the start of a line. `client` is the value that was read.
-pub(crate) fn of_client<'a>(line: &'a [u8], format: Format, client: &'a [u8]) -> Option<&'a [u8]> {
-    let line = line.trim_ascii_start();
+/// Returns the prefix that is joined to the client at the start of a trimmed line. `client` is the value that was read.
+pub(crate) fn of_client<'a>(line: &'a [u8], format: Format, client: &[u8]) -> Option<&'a [u8]> {
     let front = match format {
         // These logs are searched for their client, so a prefix can also make another word the client.
         Format::Common | Format::Combined => line,
-        _ if line.starts_with(client) => client,
+        _ if line.starts_with(client) => &line[..client.len()],
         _ => return None,
     };
     if begins_with_plain_address(front) {
@@ -34,6 +32,16 @@ pub(crate) fn of_client<'a>(line: &'a [u8], format: Format, client: &'a [u8]) ->
     };
     let end = (word.len().saturating_sub(LONGEST_CLIENT + 1)..word.len()).find(is_end)?;
     (!is_address(word)).then(|| &word[..=end])
+}
+
+/// Returns whether all lines of a log with this prefix can be split. Those of `grep -n` cannot: `2400:2001:db8::1` is
+/// both a line number with an address and another address.
+pub(crate) fn is_removable(prefix: &[u8]) -> bool {
+    match prefix {
+        [.., b'\t'] => true,
+        [name @ .., b':'] => !name.iter().rev().take_while(|byte| !b":\t".contains(byte)).all(u8::is_ascii_digit),
+        _ => false,
+    }
 }
 
 /// Recognizes the start of nearly all lines without parsing an address.

@@ -46,7 +46,7 @@ impl<'a> Requests<'a> {
                 return true;
             }
         }
-        self.parser.log.layout.is_some()
+        self.parser.log.layout.is_some() || self.parser.log.first_prefixed.is_some()
     }
 
     /// Returns the time of the first request of a log that was just opened. It reads as few lines as it can.
