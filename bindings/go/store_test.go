@@ -213,7 +213,7 @@ func TestAClusterWarnsAndCanBeLeft(t *testing.T) {
 	<-warned.Done()
 	expect(t, warned.Err(), context.Canceled)
 	expect(t, LeaveClusters(time.Minute), true)
-	expect(t, limiter.Check("ada").DecidedBy(), DecidedByNobody)
+	expect(t, limiter.Check("ada").DecidedBy(), DecidedByLocal)
 	_, err := limiter.Usage("ada")
 	expectError(t, err, ErrNotReady, "is not ready")
 }

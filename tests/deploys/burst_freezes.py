@@ -26,7 +26,8 @@ class Freezes(Idle):
     def test_the_first_call_after_a_thaw_goes_to_the_store(self):
         self.gateway.is_reachable = False
         self.gateway.forget_connections()
-        self.assertIn("nobody", [self.function(CHECK) for _ in range(3)])
+        self.assertEqual([self.function(CHECK) for _ in range(3)], ["local"] * 3)
+        self.assertGreater(self.function("api.stats().failed"), 0)
         for _ in range(self.thaws_in_outage):
             self.assertNotEqual(self.check_after_freeze(2.6), "store", "the outage goes on")
         self.function.process.send_signal(signal.SIGSTOP)

@@ -91,7 +91,8 @@ func TestARequestThatFailedOpenHasNoRefundToRevoke(t *testing.T) {
 		}
 	}()
 	url := "redis://" + store.Addr().String()
-	limiter := ratelimit.MustNew("9/day", ratelimit.Store(url, "late"), ratelimit.Deadline(time.Minute))
+	allow := ratelimit.OnStoreError(ratelimit.AllowOnError)
+	limiter := ratelimit.MustNew("9/day", ratelimit.Store(url, "late"), allow, ratelimit.Deadline(time.Minute))
 	defer limiter.Close()
 	var seen []int
 	limit, err := web.New(limiter, web.Options{Key: ada, RefundIf: func(status int) bool {

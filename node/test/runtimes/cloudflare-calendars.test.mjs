@@ -51,7 +51,7 @@ test("usage has each policy, under the limits of the view", async () => {
 });
 
 test("an older object does not turn the limit off: the local fallback decides, and usage is an error", async () => {
-  const limiter = { limit: "sliding 1/day; 5/month", store: "Older" };
+  const limiter = { limit: "sliding 1/day; 5/month", store: "Older", onStoreError: "allow" };
   const decisions = [await call(limiter, "consume", "ada", { timeoutMs: deadlineMs }), await call(limiter, "check", "ada")];
   assert.deepEqual(decisions.map(({ allowed, decidedBy }) => [allowed, decidedBy]), [[true, "local"], [false, "local"]]);
   assert.match(String(await worker.json("/")), /is outdated, so .*does not know this policy/);

@@ -171,7 +171,8 @@ test("a middleware warns if its binding is missing", async () => {
 });
 
 test("an overloaded object does not turn the limit off", async () => {
-  const ask = async () => (await call({ limit: "sliding 1/day", store: "overloaded" }, "check", "ada")).allowed;
+  const limiter = { limit: "sliding 1/day", store: "overloaded", onStoreError: "allow" };
+  const ask = async () => (await call(limiter, "check", "ada")).allowed;
   assert.deepEqual([await ask(), await ask()], [true, false]);
 });
 
@@ -185,7 +186,7 @@ for (const error of [
   "string or blob too big: SQLITE_TOOBIG",
 ]) {
   test(`the error "${error}" does not turn the limit off`, async () => {
-    const limiter = { limit: "sliding 1/day", store: "Exhausted" };
+    const limiter = { limit: "sliding 1/day", store: "Exhausted", onStoreError: "allow" };
     assert.equal((await call(limiter, "consume", error, { timeoutMs: deadlineMs })).decidedBy, "local");
     assert.equal((await call(limiter, "check", error)).allowed, false);
   });

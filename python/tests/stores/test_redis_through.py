@@ -293,6 +293,6 @@ def test_a_slow_client_keeps_the_limit_with_an_event_loop_per_call(client: Clien
         await asyncio.sleep(0.05)
         return client.execute_command(*args)
 
-    limiter = through(send, deadline_ms=10)
+    limiter = through(send, deadline_ms=10, on_store_error="allow")
     # The first timeout opens the circuit breaker for a second.
     assert not all(asyncio.run(asyncio.sleep(0.01)) or asyncio.run(limiter.acheck("ada")) for _ in range(1000))

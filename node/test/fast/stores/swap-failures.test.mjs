@@ -56,7 +56,7 @@ for (const [build, { onWarning, shared, swapStore }] of builds) {
   ]) {
     test(`${build}: if ${title}, the local fallback decides even under allow, and deny denies`, async () => {
       const functions = { ...table().functions, ...broken };
-      const { limiter, warned } = open(functions);
+      const { limiter, warned } = open(functions, { onStoreError: "allow" });
       const decisions = [await limiter.check("ada"), await limiter.check("ada"), await limiter.check("ada")];
       assert.deepEqual(decisions.map(outcome), [
         [true, "local"],

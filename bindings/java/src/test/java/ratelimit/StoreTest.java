@@ -152,7 +152,7 @@ class StoreTest {
             stored().store("cluster://" + first + "?name=two&listen=127.0.0.1:0", "login").build();
             assertTrue(warned.await(1, TimeUnit.MINUTES));
             assertTrue(Limiter.leaveClusters(LONG));
-            assertEquals(Decision.Decider.NOBODY, limiter.check("ada").decidedBy());
+            assertEquals(Decision.Decider.LOCAL, limiter.check("ada").decidedBy());
             assertEquals(112, assertThrows(RateLimitException.class, () -> limiter.usage("ada")).code());
         } finally {
             logger.setFilter(null);
