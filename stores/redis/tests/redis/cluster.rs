@@ -2,7 +2,7 @@
 
 use crate::deadlines::{long_and_default, under_allow};
 use crate::tls::Certificates;
-use crate::{Direct, limiter, open, take, until};
+use crate::{Direct, open, take, until};
 use ratelimit_core::{AsKey, DecidedBy};
 use ratelimit_shared::StoreError;
 use ratelimit_testkit::free_port;
