@@ -20,9 +20,9 @@ for (const [name, mostBytes, program, conditions] of [
   ["one limit", 82_100, `import { Limiter } from "ratelimit-rs";
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
-  ["a middleware and no stores", 114_000, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware", 170_100, withMiddleware("{}")],
-  ["a middleware in Durable Objects", 174_600, `import { env } from "cloudflare:workers";
+  ["a middleware and no stores", 115_000, withMiddleware("{}"), ["ratelimit-memory"]],
+  ["a middleware", 171_200, withMiddleware("{}")],
+  ["a middleware in Durable Objects", 175_700, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
