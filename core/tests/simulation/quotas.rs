@@ -53,10 +53,11 @@ fn scenario(random: &mut Random) -> Scenario {
         scenario.outages.push(Outage { fault, shard: random.index(scenario.shards), from_ms, until_ms });
         scenario.healed_ms = scenario.healed_ms.max(until_ms);
     }
-    // Without connections only a call resends, and it can lose its swaps to the resends of other processes.
-    for process in 0..scenario.processes {
+    // Without connections only a call resends, two writes at a time.
+    for index in 0..2 * CALLS {
+        let process = usize::try_from(index).unwrap() % scenario.processes;
         let parts = vec![Part { handle: 2 * process, key: scenario.keys, cost: 1 }];
-        let at_ms = scenario.healed_ms + 20_000 + 1_000 * process as u64;
+        let at_ms = scenario.healed_ms + 17_000 + 100 * index;
         scenario.workload.push((at_ms, Action { verb: Verb::Peek, parts, ms: None }));
     }
     scenario

@@ -10,6 +10,7 @@ use ratelimit_testkit::redis::Server;
 use redis::{Connection, cmd};
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
@@ -132,4 +133,34 @@ async fn other_servers_that_are_out_of_memory_or_quota_are_busy() {
         });
         assert_limited_locally(&under_allow(&url, LIMIT)).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_charge_whose_connection_breaks_after_another_was_out_of_memory_is_not_resent() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let limiter = under_allow(&format!("redis://{}", listener.local_addr().unwrap()), LIMIT);
+    let keys = Arc::new(Mutex::new(Vec::new()));
+    let received = Arc::clone(&keys);
+    thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let mut parser = redis::Parser::new();
+            while let Ok(command) = parser.parse_value(&stream) {
+                let command = format!("{command:?}");
+                let key = ["full-key", "cut-key", "last-key"].into_iter().find(|key| command.contains(key));
+                received.lock().unwrap().extend(key);
+                if key == Some("cut-key") {
+                    break;
+                }
+                let _ = stream.write_all(if key.is_some() { b"-OOM no space left\r\n" } else { b"+OK\r\n" });
+            }
+        }
+    });
+    let count = |key| keys.lock().unwrap().iter().filter(|it| **it == key).count();
+    assert!(limiter.check("full-key").await.degraded);
+    for key in ["cut-key", "last-key"] {
+        assert!(limiter.charge(key, 1).await.unwrap().degraded);
+    }
+    // Resends are FIFO.
+    until("the last charge is resent", async || count("last-key") > 1).await;
+    assert_eq!(count("cut-key"), 1);
 }
