@@ -11,9 +11,8 @@ import subprocess
 import sys
 import time
 
-from processes import HERE, Processes, redis_server
-
 import ratelimit
+from processes import HERE, Processes, redis_server
 
 LOOPS, OPEN_JOBS = 4, 10
 # Nobody knows what became of a request on a connection that breaks. While a server shuts down, a loop can lose a few.
