@@ -2,6 +2,7 @@
 
 use super::Violations;
 use super::denials::is_lifted;
+use super::evidence::Evidence;
 use crate::history::{CallRecord, Delivery, History, NEVER, Request, Slot, Stamp};
 use crate::scenario::Verb;
 use ratelimit_core::driver::{CallError, Failure, OnFailure, Operation};
@@ -42,7 +43,9 @@ fn check_timeout(history: &History<'_>, made: Delivery<'_>, violations: &mut Vio
     {
         let is_paced = decision.decided_by != DecidedBy::Nobody || options.on_failure == OnFailure::Deny;
         let rule = "14 waits: the fallback paces waiters while the store has failed or is exhausted";
-        violations.require(is_paced || waiters().next().is_some() || call.paused_ms > 0, call, rule);
+        // A later try that is shed leaves no request.
+        let may_be_shed = Evidence::new(history, slot).may_be_overloaded(call);
+        violations.require(is_paced || may_be_shed || waiters().next().is_some() || call.paused_ms > 0, call, rule);
     }
     if call.ended.ms >= call.timeout_at_ms() {
         return;
