@@ -2,7 +2,6 @@
 
 use super::Violations;
 use super::denials::is_lifted;
-use super::evidence::Evidence;
 use crate::history::{CallRecord, Delivery, History, NEVER, Request, Slot, Stamp};
 use crate::scenario::Verb;
 use ratelimit_core::driver::{CallError, Failure, OnFailure, Operation};
@@ -33,19 +32,16 @@ fn check_timeout(history: &History<'_>, made: Delivery<'_>, violations: &mut Vio
     let Delivery { call, slot, options, decision, .. } = made;
     let waiters =
         || history.calls_for(slot).filter(|other| other.waits() && other.id != call.id && other.overlaps(call));
-    let last_try = history
-        .own_requests(call, slot)
-        .filter(|it| matches!(it.operation, Operation::Decide { .. }))
-        .last()
-        .and_then(Request::result_in_time);
+    let last = history.own_requests(call, slot).filter(|it| matches!(it.operation, Operation::Decide { .. })).last();
+    let last_try = last.and_then(Request::result_in_time);
     if matches!(last_try, Some(Err(Failure::Error(_) | Failure::Exhausted(_) | Failure::Stuck(_))))
         && call.is(&[Verb::Consume])
     {
         let is_paced = decision.decided_by != DecidedBy::Nobody || options.on_failure == OnFailure::Deny;
         let rule = "14 waits: the fallback paces waiters while the store has failed or is exhausted";
-        // A later try that is shed leaves no request.
-        let may_be_shed = Evidence::new(history, slot).may_be_overloaded(call);
-        violations.require(is_paced || may_be_shed || waiters().next().is_some() || call.paused_ms > 0, call, rule);
+        // An error after a long silence looks like a thaw. The breaker then rejects later tries as busy.
+        let may_be_stale = last.is_some_and(|it| it.read.ms > it.sent.ms + 2_000);
+        violations.require(is_paced || may_be_stale || waiters().next().is_some() || call.paused_ms > 0, call, rule);
     }
     if call.ended.ms >= call.timeout_at_ms() {
         return;
