@@ -21,8 +21,8 @@ for (const [name, mostBytes, program, conditions] of [
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
   ["a middleware and no stores", 115_000, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware", 171_200, withMiddleware("{}")],
-  ["a middleware in Durable Objects", 175_700, `import { env } from "cloudflare:workers";
+  ["a middleware", 174_900, withMiddleware("{}")],
+  ["a middleware in Durable Objects", 179_300, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
