@@ -156,19 +156,26 @@ impl<'a> Evidence<'a> {
         let frozen_ms: u64 = freezes().filter(|it| it.until.ms >= since.ms).map(|it| it.until.ms - it.from.ms).sum();
         self.has_connections()
             && (frozen_ms > 2_000
-                || freezes().any(|freeze| self.has_kept_failing_since(freeze, call))
+                || self.has_failed_behind_first_reply(call)
                 || self.has_failed_after_long_silence(call)
                 || self.has_paused_after_failure(call))
     }
 
-    /// Returns whether connections were lost less than half a second apart, from the end of a long freeze until after the
-    /// last reply. Each of them may have died during the freeze.
-    fn has_kept_failing_since(&self, freeze: &Freeze, call: &CallRecord) -> bool {
-        let errors = self.requests.iter().filter(|it| self.is_error(it)).map(|it| it.arrived);
-        let mut losses: Vec<_> = errors.filter(|at| (freeze.until..call.started).contains(at)).collect();
+    /// Returns whether a connection was lost just after the last reply, and no call has failed since. That looks like a
+    /// thaw if the reply was the first for two seconds, or if losses have followed such a reply less than 500 ms apart.
+    fn has_failed_behind_first_reply(&self, call: &CallRecord) -> bool {
+        let alive = self.alive(call.started);
+        let errors = || self.requests.iter().filter(|it| self.is_error(it));
+        let mut losses: Vec<_> = errors().map(|it| it.arrived).filter(|at| *at < call.started).collect();
         losses.sort();
-        let last = losses.into_iter().fold(freeze.until, |last, at| if at.ms < last.ms + 500 { at } else { last });
-        freeze.until.ms > freeze.from.ms + 2_000 && last > freeze.until && last > self.alive(call.started)
+        let Some(&lost) = losses.iter().find(|at| alive < **at && at.ms < alive.ms + 250) else { return false };
+        let leads_to_loss = |reply: Stamp| {
+            let later = losses.iter().filter(|at| (reply..=lost).contains(at));
+            later.fold(reply, |last, at| if at.ms < last.ms + 500 { *at } else { last }) == lost
+        };
+        let mut replies = self.requests.iter().filter(|it| it.is_answered && it.arrived <= alive).map(|it| it.arrived);
+        replies.any(|reply| self.alive(reply).ms + 2_000 < reply.ms && leads_to_loss(reply))
+            && !errors().any(|it| it.sent > lost && it.read < call.started && !it.is_late)
     }
 
     /// Returns whether a connection was lost in a pause of two seconds between requests, which looks like a freeze, and
