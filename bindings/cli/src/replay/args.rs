@@ -97,14 +97,14 @@ pub(crate) struct ReplayArgs {
 
     /// Plot requests and denials over time in this SVG file
     ///
-    /// An existing file is overwritten, unless it is compressed or reads as an access log. FILE can also be a pipe,
+    /// An existing file is overwritten, unless it is binary or reads as an access log. FILE can also be a pipe,
     /// such as /dev/stdout.
     #[arg(long, value_name = "FILE")]
     pub(crate) plot: Option<PathBuf>,
 
     /// Write each decision to this file as a line of JSON. Requires a single limit
     ///
-    /// An existing file is overwritten, unless it is compressed or reads as an access log. FILE can also be a pipe,
+    /// An existing file is overwritten, unless it is binary or reads as an access log. FILE can also be a pipe,
     /// such as /dev/stdout.
     #[arg(long, value_name = "FILE")]
     pub(crate) decisions: Option<PathBuf>,

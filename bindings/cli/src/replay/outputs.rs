@@ -52,10 +52,14 @@ impl Output<'_> {
         }
         // A shell expands `--plot access.log*` so that the first log is the output, and not among the sources.
         let file = Source::File(path.to_owned());
-        let what = if File::open(path).and_then(unpack::is_packed).unwrap_or(false) {
+        let head = File::open(path).and_then(unpack::head).unwrap_or_default();
+        let what = if unpack::is_packed(&head) {
             "a compressed file"
         } else if !self.is_own(&file) && is_log(&file, args) {
             "a log"
+        } else if head.contains(&0) || str::from_utf8(&head).is_err_and(|error| error.error_len().is_some()) {
+            // Both outputs are UTF-8. This may be a log in a format that is not read.
+            "a binary file"
         } else {
             return Ok(());
         };

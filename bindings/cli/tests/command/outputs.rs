@@ -21,6 +21,9 @@ fn a_log_that_is_not_replayed_is_not_overwritten() {
         (b"time,ip\n03/04/2024 10:00:00,192.0.2.1\n".to_vec(), "a log"),
         (b"\x1f\x8b\x08 cut off".to_vec(), "a compressed file"),
         (b"PK\x03\x04".to_vec(), "a compressed file"),
+        (line.encode_utf16().flat_map(u16::to_le_bytes).collect(), "a binary file"),
+        (b"PAR1\x15\x04\x15\xa0\x01".to_vec(), "a binary file"),
+        (b"\x5d\0\0\x80\0".to_vec(), "a binary file"),
     ] {
         let output = file("outputs-other.log", &bytes);
         for option in OPTIONS {

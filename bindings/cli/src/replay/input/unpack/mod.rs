@@ -51,11 +51,12 @@ fn packing(head: &[u8]) -> Option<(&'static str, &'static str)> {
 }
 
 /// Returns whether a file is compressed or an archive, also in a format that is not read.
-pub(crate) fn is_packed(bytes: impl Read) -> io::Result<bool> {
-    Ok(packing(&head(bytes)?).is_some())
+pub(crate) fn is_packed(head: &[u8]) -> bool {
+    packing(head).is_some()
 }
 
-fn head(bytes: impl Read) -> io::Result<Vec<u8>> {
+/// Reads the first bytes of a file, which show its type.
+pub(crate) fn head(bytes: impl Read) -> io::Result<Vec<u8>> {
     let mut head = Vec::with_capacity(HEAD);
     bytes.take(HEAD as u64).read_to_end(&mut head)?;
     Ok(head)
