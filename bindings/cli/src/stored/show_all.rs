@@ -1,4 +1,4 @@
-//! `ratelimit key show` without `--name`: a key under each limit of the catalog that has counts or a block for it.
+//! `ratelimit key show` without `--name`: a key under each limit of the catalog that has counts for it, or denies it.
 
 use super::KeyArgs;
 use super::key_state::{KeyState, is_in_use};
@@ -28,7 +28,7 @@ pub(super) fn show_all(args: &KeyArgs, location: &Location) -> Result<String, Fa
             let state = open(&args.limiter, name, location, &entry.policies)
                 .and_then(|handle| read_state(args, &handle))
                 .map_err(|failure| Failure::Store(format!("{}: {failure}", title(args, name))))?;
-            if is_in_use(&state.usage) {
+            if is_in_use(&state.usage) || !state.peek.is_allowed() {
                 found.push(Found {
                     name,
                     last_used_ms: entry.last_used_ms,

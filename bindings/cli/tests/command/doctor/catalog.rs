@@ -130,6 +130,8 @@ fn one_command_shows_a_key_under_all_limits(url: &str) {
     assert!(unused.starts_with("no counts in: bans, login, quota\n") && unused.contains("2001:db8::/64"), "{unused}");
     let _ = service(url, "login", "sliding 6/day").check("ada").wait();
     assert!(ok(url, &["key", "show", "ada"]).starts_with("ada in login (limit last used 20"));
+    let _closed = service(url, "closed", "0/hour");
+    assert!(ok(url, &["key", "show", "ada"]).contains("a limit is 0, so no call passes"));
     for words in [&["reset", "ada"][..], &["block", "ada"], &["list"], &["show", "ada", "--with-limits", plan]] {
         assert!(fails(url, &[&["key"], words].concat(), 2).contains("--name"), "{words:?}");
     }
