@@ -92,6 +92,21 @@ fn before_each_kind_of_client_a_prefix_is_removed_or_named() {
 }
 
 #[test]
+fn a_file_name_can_contain_spaces_and_commas() {
+    let log = common("203.0.113.7", 1).repeat(3) + &common("2001:db8::1", 1).repeat(3);
+    for name in ["My Logs/access.log", "access (1).log", "(standard input)", "a,b.log"] {
+        assert_eq!(decisions(&prefixed(&log, |number| format!("{name}{}:", number % 2))), decisions(&log), "{name}");
+    }
+}
+
+#[test]
+fn a_prefix_is_removed_from_the_clients_raw_field() {
+    let log = prefixed(&common("203.0.113.7", 1).repeat(4), PREFIXES[0]);
+    let report = replay_with(&["-", "--limit", "1/minute", "--key", "field:remote_addr"], log.as_bytes());
+    assert_eq!(json!([report["identities"], report["requests"]]), json!([1, 4]));
+}
+
+#[test]
 fn line_numbers_that_can_begin_an_ipv6_address_are_found_by_the_other_lines() {
     let log = common("2001:db8::1", 1).repeat(3) + &common("203.0.113.7", 1);
     let error = decisions(&prefixed(&log, |number| format!("240{number}:"))).unwrap_err();

@@ -233,7 +233,11 @@ impl<'a> Parser<'a> {
 
     /// Returns the prefix of a line, if it is joined to a client's address that is part of the key.
     fn prefix_of_client<'l>(&self, text: &'l [u8]) -> Option<&'l [u8]> {
-        let is_address = |field: &Field| matches!(field, Field::Ip(_) | Field::Forwarded(_));
+        let is_address = |field: &Field| match field {
+            Field::Ip(_) | Field::Forwarded(_) => true,
+            Field::Named(name) => matches!(name.as_str(), "host" | "ip" | "remote_addr"),
+            Field::Path(_) | Field::User => false,
+        };
         let client = self.record.value(self.query.keys.fields().iter().position(is_address)?)?;
         prefix::of_client(text, self.format(), client)
     }

@@ -4,7 +4,7 @@
 
 use crate::replay::log::{Format, LineReader, Record};
 use crate::text::printable;
-use memchr::{memchr, memchr3};
+use memchr::{memchr, memchr3, memmem};
 use ratelimit_core::http::Address;
 
 /// No address or host name is longer.
@@ -21,7 +21,20 @@ pub(crate) fn of_client<'a>(line: &'a [u8], format: Format, client: &[u8]) -> Op
     if begins_with_plain_address(front) {
         return None;
     }
-    let word = &front[..memchr3(b' ', b',', b'"', front).unwrap_or(front.len())];
+    let first_word = &front[..memchr3(b' ', b',', b'"', front).unwrap_or(front.len())];
+    let end = end_in_word(first_word, client).or_else(|| {
+        // A file name can contain spaces and commas. Its last part is then in the value that was read.
+        if begins_with_plain_address(client) {
+            return None;
+        }
+        let word = client.split(|byte| *byte == b' ').next()?;
+        Some(end_in_word(word.strip_suffix(b",").unwrap_or(word), client)? + memmem::find(front, word)?)
+    })?;
+    Some(&front[..end])
+}
+
+/// Returns the length of the prefix in a word that ends with a client.
+fn end_in_word(word: &[u8], client: &[u8]) -> Option<usize> {
     // Any other word can be a server's own name, such as `web-10.0.0.5`.
     let is_key = client.starts_with(word);
     let is_end = |at: &usize| match (word[*at], &word[at + 1..]) {
@@ -31,7 +44,7 @@ pub(crate) fn of_client<'a>(line: &'a [u8], format: Format, client: &[u8]) -> Op
         _ => false,
     };
     let end = (word.len().saturating_sub(LONGEST_CLIENT + 1)..word.len()).find(is_end)?;
-    (!is_address(word)).then(|| &word[..=end])
+    (!is_address(word)).then_some(end + 1)
 }
 
 /// Returns whether all lines of a log with this prefix can be split. Those of `grep -n` cannot: `2400:2001:db8::1` is
