@@ -60,7 +60,8 @@ impl Observation<'_> {
                     entry.denial = None;
                 }
             }
-            (Operation::Refund { .. } | Operation::Release { .. }, Some(_)) => {
+            // Without a reply, the permits have returned or will be resent. The fallback must not repeat the denial either.
+            (Operation::Refund { .. } | Operation::Release { .. }, _) => {
                 entry.denial = None;
                 entry.returned_seq = sequence;
             }
