@@ -202,7 +202,8 @@ def hono(directory: Path) -> Command:
 
 
 def go(directory: Path) -> Command:
-    login = changed(block(GO, "Protect a login", "go"), {"name))": f"name), ratelimit.Deadline({LONG_MS}e6))"})
+    deadline = {"store, name)": f"store, name), ratelimit.Deadline({LONG_MS}e6)"}
+    login = changed(block(GO, "Protect a login", "go"), deadline)
     (directory / "main.go").write_text((HERE / "servers/main.go").read_text("utf-8") + login, "utf-8")
     module = f"module server\ngo 1.19\nrequire ratelimit v0.0.0\nreplace ratelimit => {ROOT}/bindings/go\n"
     (directory / "go.mod").write_text(module, "utf-8")

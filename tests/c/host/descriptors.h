@@ -79,7 +79,8 @@ static void lose_the_directory(ratelimit_limiter *limiter) {
   EXPECT(!has_file() || system("rm -r limits && touch limits") == 0);
   EXPECT((check_new_keys(limiter) > 0) == has_file());
   if (!has_file() || !EXPECT(unlink("limits") == 0)) return;
-  while (!is_counted(limiter, -1)) sched_yield();
+  /* The local fallback would deny one key after LIMIT calls. */
+  for (int key = -1; !is_counted(limiter, key); key--) sched_yield();
   EXPECT(check_new_keys(limiter) == 0 && access("limits", F_OK) == 0);
   /* The old limiter shares its counters with a new one. */
   OK(ratelimit_check(limiter, &ada, 1, RATELIMIT_NOW, &decision));
