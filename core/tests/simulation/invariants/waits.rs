@@ -148,7 +148,8 @@ fn is_prompt(history: &History<'_>, call: &CallRecord, slot: Slot) -> bool {
             }
         }
     }
-    for request in history.requests_for(slot).filter(|it| it.is_check()) {
+    let is_of_waiter = |it: &Request| waiters.iter().any(|waiter| waiter.id == it.call) && !it.is_background;
+    for request in history.requests_for(slot).filter(|it| it.is_check() || is_of_waiter(it)) {
         let Some(denial) = request.denial() else { continue };
         let freed = history.requests.iter().filter(frees).filter(|it| it.key.is_some() || it.operation.key().is_none());
         let freed_ms = freed.filter(|it| it.read > request.read).map(|it| it.read.ms).min().unwrap_or(NEVER.ms);
