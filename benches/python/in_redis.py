@@ -6,6 +6,7 @@ import sys
 import time
 from collections.abc import Awaitable, Callable
 from functools import partial
+from statistics import fmean
 
 import limits
 import ratelimit
@@ -16,12 +17,13 @@ from limits.aio.strategies import FixedWindowRateLimiter
 from rounds import Side, compare
 
 TASKS, CALLS, SEQUENTIAL_CALLS = 64, 2_000, 500
+PAUSED_CALLS, PAUSE_S = 25, 0.005
 LIMIT = "4000000000/hour"
 KEYS = [f"user:{number % 1000}" for number in range(CALLS)]
 LOOP = asyncio.new_event_loop()
 WITH_HEADERS = "limits, with header values"
 
-Clock = Callable[[], float]
+Call = Callable[[str], object]
 
 
 def side(call: Callable[[str], Awaitable[object]]) -> Side:
@@ -48,7 +50,7 @@ def sides(url: str) -> tuple[Side, Side]:
     return side(check), side(lambda key: theirs.hit(limit, key))
 
 
-def sequential_side(call: Callable[[str], object], clock: Clock) -> Side:
+def sequential_side(call: Call, clock: Callable[[], float] = time.perf_counter) -> Side:
     def run() -> float:
         start = clock()
         for key in KEYS[:SEQUENTIAL_CALLS]:
@@ -58,7 +60,19 @@ def sequential_side(call: Callable[[str], object], clock: Clock) -> Side:
     return run
 
 
-def sequential_sides(url: str, beside: str, clock: Clock) -> tuple[Side, Side]:
+def paused_side(call: Call) -> Side:
+    """Times each call after a pause in which all threads fall asleep, as they do between a server's requests."""
+
+    def timed(key: str) -> float:
+        time.sleep(PAUSE_S)
+        start = time.perf_counter()
+        call(key)
+        return time.perf_counter() - start
+
+    return lambda: fmean(map(timed, KEYS[:PAUSED_CALLS]))
+
+
+def sequential_sides(url: str, beside: str, side_of: Callable[[Call], Side]) -> tuple[Side, Side]:
     ours = ratelimit.shared(LIMIT, name="sequential", store=url)
     ours.ready()
     theirs, limit = limits.strategies.FixedWindowRateLimiter(limits.storage.RedisStorage(url)), limits.parse(LIMIT)
@@ -71,7 +85,7 @@ def sequential_sides(url: str, beside: str, clock: Clock) -> tuple[Side, Side]:
         if beside == WITH_HEADERS:
             theirs.get_window_stats(limit, key)
 
-    return sequential_side(check, clock), sequential_side(hit, clock)
+    return side_of(check), side_of(hit)
 
 
 def pin_to_one_core(url: str) -> None:
@@ -83,17 +97,19 @@ def pin_to_one_core(url: str) -> None:
 
 
 def main(url: str) -> None:
-    def synchronous(what: str, beside: str, clock: Clock) -> None:
-        compare(what, beside, 8, partial(sequential_sides, url, beside, clock))
+    def synchronous(what: str, beside: str, side_of: Callable[[Call], Side] = sequential_side) -> None:
+        compare(what, beside, 8, partial(sequential_sides, url, beside, side_of))
 
     compare("Redis, Python, 64 in flight", "limits", 4, partial(sides, url))
-    synchronous("Redis, Python, synchronous", "limits", time.perf_counter)
-    synchronous("Redis, Python, synchronous", WITH_HEADERS, time.perf_counter)
+    synchronous("Redis, Python, synchronous", "limits")
+    synchronous("Redis, Python, synchronous", WITH_HEADERS)
+    synchronous("Redis, Python, synchronous, 5 ms between calls", "limits", paused_side)
     # The process's clock includes our I/O thread.
-    synchronous("Redis, Python, synchronous, client CPU time", "limits", time.process_time)
-    synchronous("Redis, Python, synchronous, client CPU time", WITH_HEADERS, time.process_time)
+    cpu_side = partial(sequential_side, clock=time.process_time)
+    synchronous("Redis, Python, synchronous, client CPU time", "limits", cpu_side)
+    synchronous("Redis, Python, synchronous, client CPU time", WITH_HEADERS, cpu_side)
     pin_to_one_core(url)
-    synchronous("Redis, Python, synchronous, on one core", "limits", time.perf_counter)
+    synchronous("Redis, Python, synchronous, on one core", "limits")
 
 
 if __name__ == "__main__":
