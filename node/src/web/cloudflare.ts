@@ -57,6 +57,10 @@ function alarmFor(endsAtMs: number, scale: number): number {
  * A Durable Object that stores the counters of any number of limits. Export it from your worker, bind it with SQLite
  * storage, and pass the binding as `store`. While the object is unreachable, each isolate enforces the limit by itself.
  *
+ * Cloudflare bills about one row read and one written for an allowed check, a charge or a refund, at most one row read
+ * for a denied check or a peek, and nothing for a cached denial. A sweep of expired keys runs about once per window and
+ * at most once a minute, reads up to two rows per stored key, and writes one row plus one per deleted key.
+ *
  * ```js
  * import { env } from "cloudflare:workers";
  * import { rateLimit } from "ratelimit-rs/fetch";
