@@ -27,10 +27,8 @@ PAGE = manual.page("docs/guides/troubleshooting.md")
 POLICY = "sliding 5/minute"
 
 
-def run(start: str, shown: str, address: str) -> str:
-    """Runs the page's command that begins so, with the address of the test's server, and returns its output."""
-    command = PAGE.block("sh", containing=start)
-    assert command.startswith(start)
+def run(command: str, shown: str, address: str) -> str:
+    """Runs a command of the page with the address of the test's server, and returns its output."""
     assert shown in command
     script = 'ratelimit() { "$PYTHON" -m ratelimit "$@"; }\n' + command.replace(shown, address)
     # Without the rest of the environment, curl uses no proxy.
@@ -42,17 +40,17 @@ def run(start: str, shown: str, address: str) -> str:
 
 
 def cli(subcommand: str, url: str) -> str:
-    return run(f"ratelimit {subcommand}", "redis://localhost:6379", url)
+    return run(PAGE.inline(f"ratelimit {subcommand}"), "STORE", url)
 
 
-def curl(app: Flask, start: str = "for i in 1 2 3; do curl", shown: str = "http://127.0.0.1:8000") -> str:
+def curl(app: Flask, options: str = "") -> str:
     if not shutil.which("curl"):
         pytest.skip("NOT RUN: the commands of the troubleshooting page need curl")
     server = make_server("127.0.0.1", 0, app)
     thread = threading.Thread(target=server.serve_forever, args=[0.01])
     thread.start()
     try:
-        return run(start, shown, f"http://127.0.0.1:{server.port}")
+        return run(PAGE.block("sh"), "http://127.0.0.1:8000", f"{options} http://127.0.0.1:{server.port}")
     finally:
         server.shutdown()
         thread.join()
@@ -91,7 +89,13 @@ def assert_quoted(text: str, output: str) -> None:
 
 
 def test_a_limit_that_works_counts_down() -> None:
-    assert curl(limited()) == PAGE.section("Nobody is limited").block("text")
+    output = curl(limited())
+    assert output.startswith(PAGE.block("text").removesuffix("...\n"))
+    assert left(output) == [4, 3, 2]
+
+
+def test_explain_shows_the_worst_case() -> None:
+    assert "10 within 2 ms" in run(PAGE.inline("ratelimit explain"), "5/minute", "5/minute")
 
 
 @pytest.mark.parametrize(
@@ -138,9 +142,9 @@ def test_a_limiter_for_each_request_does_not_count_down() -> None:
 
 
 def test_a_client_chooses_its_key_only_if_too_many_proxies_are_trusted() -> None:
-    forged = ("for i in 1 2 3; do\n", "https://example.com")
-    assert left(curl(limited(key=by_ip(trusted_proxies=1)), *forged)) == [4, 4, 4]
-    assert left(curl(limited(), *forged)) == [4, 3, 2]
+    forged = '-H "X-Forwarded-For: 203.0.113.$i"'
+    assert left(curl(limited(key=by_ip(trusted_proxies=1)), forged)) == [4, 4, 4]
+    assert left(curl(limited(), forged)) == [4, 3, 2]
 
 
 def test_a_limit_that_is_passed_twice_counts_down_by_two() -> None:
