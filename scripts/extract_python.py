@@ -25,10 +25,10 @@ def program_of(page: manual.Markdown) -> str:
     return program
 
 
-def configuration() -> str:
-    """Returns the quick start's key and group, without the limit in the block's last paragraph."""
+def configuration(*, with_limit: bool) -> str:
+    """Returns the quick start's key and group, and optionally the limit in the block's last paragraph."""
     block = manual.page(QUICK_START).section("Share the limit through Redis").block("python")
-    return block.rpartition("\n\n")[0] + "\n"
+    return block if with_limit else block.rpartition("\n\n")[0] + "\n"
 
 
 def pasted(recipe: str, first_line: int = 0) -> str:
@@ -36,7 +36,7 @@ def pasted(recipe: str, first_line: int = 0) -> str:
     application = manual.page(QUICK_START).section("Add a limit").block("python")
     before, after = LIMIT_LINE.split(application)
     if "by_ip(" not in recipe:
-        before += configuration()
+        before += configuration(with_limit="add_middleware" not in recipe)
     elif "Limits(" not in recipe:  # Only a key, which replaces that of the first recipe.
         first_recipe = manual.page(RECIPE_PAGES[0]).section("Your configuration").block("python")
         imports, limit = KEY_LINE.split(first_recipe)

@@ -7,6 +7,14 @@ BANNED = "127.0.0.9"
 DENYLISTED = "127.0.1.7"
 SITE_LIMIT = 100
 LOGIN_LIMIT = 5
+ATTACHED_ALLOWLIST = {
+    "python": """limit = limits.limit(
+    "sliding 20/minute", name="api", skip=lambda request: is_in(OFFICE, request)
+)
+app.add_middleware(RateLimitMiddleware, limit=limit)
+""",
+    "js": 'app.use(rateLimit("sliding 20/minute", { ...common, name: "api", skip: isOffice }));\n',
+}
 
 FASTAPI_ROUTE = """
 @app.get("/key")
@@ -23,7 +31,9 @@ EXPRESS_ROUTE = 'app.get("/key", (request, response) => response.json(clientIp(r
 def recipes(language: str) -> list[str]:
     """Returns the limits, outermost first, with addresses that a test can connect from."""
     ban = block("recipes.md", "Ban a client", language)
-    denylist = block("recipes.md", "Deny some addresses", language)
+    denylist = block("recipes.md", "Exempt or deny some addresses", language)
+    # The site's limit takes the place of the one with an allowlist.
+    denylist = changed(denylist, {ATTACHED_ALLOWLIST[language]: ""})
     # The login guide's configuration replaces the one before the last blank line.
     _, site = block("recipes.md", "Your configuration", language).rsplit("\n\n", 1)
     return [

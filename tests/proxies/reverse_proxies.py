@@ -7,6 +7,7 @@ from services import Ports
 
 from databases import running
 
+SECTION = "Set the header in your proxy"
 NGINX = """
 daemon off;
 master_process off;
@@ -62,17 +63,17 @@ def configuration(template: str, lines: str, ports: Ports) -> str:
 
 
 def nginx(ports: Ports) -> AbstractContextManager[int]:
-    lines = block("proxies.md", "nginx and HAProxy", "nginx")
+    lines = block("proxies.md", SECTION, "nginx")
     return running("nginx -p {directory} -c config -e stderr", "event method", configuration(NGINX, lines, ports))
 
 
 def haproxy(ports: Ports) -> AbstractContextManager[int]:
-    lines = block("proxies.md", "nginx and HAProxy", "haproxy")
+    lines = block("proxies.md", SECTION, "haproxy")
     return running("haproxy -db -f {directory}/config", "check passed", configuration(HAPROXY, lines, ports))
 
 
 def caddy(ports: Ports) -> AbstractContextManager[int]:
-    lines = changed(block("proxies.md", "Caddy and Traefik", "caddyfile"), {"10.0.0.0/8": BALANCER})
+    lines = changed(block("proxies.md", SECTION, "caddyfile"), {"10.0.0.0/8": BALANCER})
     command = """env XDG_CONFIG_HOME={directory} XDG_DATA_HOME={directory}
         caddy run --adapter caddyfile --config {directory}/config"""
     return running(command, "serving initial configuration", configuration(CADDY, lines, ports))

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { changed, readManual } from "../../support/manual.mjs";
+import { changed, readExample, readManual, Section } from "../../support/manual.mjs";
 import { served } from "../../support/servers.mjs";
 import { addLongDeadlines } from "../../support/time.mjs";
 import { behindProxy, folder } from "./recipes.mjs";
@@ -17,8 +17,39 @@ const LIMIT_LINE = /^app\.use\(rateLimit\(.*\n/m;
 // The recipe for server-side rendering needs it to start.
 process.env.SITE_SECRET = randomUUID();
 
-/** The sections of these pages, each without its subsections. */
-export const recipeSections = RECIPE_PAGES.flatMap((page) => readManual(page).sections(6));
+/** The recipes that are files in examples/recipes, by the title under which tests paste them. */
+export const EXAMPLES = {
+  "Count by address and user together": "address-and-user.mjs",
+  "Degrade instead of denying": "soft-limit.mjs",
+  "Delay requests instead of denying": "delayed-requests.mjs",
+  "Hash the addresses": "hashed-ip.mjs",
+  "Make retries count": "counted-retries.mjs",
+  "Read the remaining requests in a handler": "remaining-requests.mjs",
+  "Reset a client": "reset-client.mjs",
+  "Server-side rendering": "site-secret.mjs",
+};
+
+/** The parts of an example that the quick start's application and configuration replace. */
+const SETUP = [
+  /^import express .*\n/m,
+  /byIp, /,
+  /^const app = .*\nconst clientIp = .*\nconst common = .*\n/m,
+  /^app\.listen\(.*\n/m,
+];
+
+/** Returns an example as a section: its opening comment is the text, and its recipe is the block. */
+function sectionOfExample([title, file]) {
+  const [, comment, program] = /^((?:\/\/[^\n]*\n)+)(.*)/s.exec(readExample(`recipes/${file}`));
+  let code = program;
+  for (const part of SETUP) code = changed(code, part, "");
+  code = changed(code, /^import \{ rateLimit \}.*\n|, rateLimit(?= \})/m, "");
+  return new Section(`examples/recipes/${file}`, title, `${comment}\n\`\`\`js\n${code}\`\`\`\n`);
+}
+
+export const exampleSections = Object.entries(EXAMPLES).map(sectionOfExample);
+
+/** The examples, and the sections of these pages, each without its subsections. */
+export const recipeSections = [...exampleSections, ...RECIPE_PAGES.flatMap((page) => readManual(page).sections(6))];
 
 export function sectionOf(title) {
   const section = recipeSections.find(({ heading }) => heading === title);

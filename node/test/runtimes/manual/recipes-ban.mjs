@@ -9,12 +9,12 @@ import { ManualClock, shared } from "ratelimit-rs";
 import * as fastify from "ratelimit-rs/fastify";
 import * as nest from "ratelimit-rs/nest";
 import { setClock } from "ratelimit-rs/testing";
-import { changed, readManual } from "../../support/manual.mjs";
+import { changed } from "../../support/manual.mjs";
 import { seen, served } from "../../support/servers.mjs";
 import { addLongDeadlines } from "../../support/time.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
-import { configured, inline, paste, recipeOf, SITE_LIMIT } from "./pasted-recipes.mjs";
-import { from, header, limits, next, passes, redis, WEB } from "./recipes.mjs";
+import { configured, inline, paste, recipeOf, SITE_LIMIT, sectionOf } from "./pasted-recipes.mjs";
+import { from, header, limits, next, passes, redis } from "./recipes.mjs";
 
 const TITLE = "Ban a client";
 const PREFLIGHT = {
@@ -35,7 +35,7 @@ function attach(code, lines, names) {
 
 /** Returns the page's registrations, in its order. `limit` replaces the policy, and `hook` goes where the page says. */
 function fastifySteps(limit, hook = "") {
-  const steps = readManual(WEB, "Bans in Fastify").inlines("await app.register").join("\n");
+  const steps = sectionOf("Attach a ban in your framework").inlines("await app.register").join("\n");
   return changed(changed(steps, 'limit: "sliding 100/minute"', hook + limit), "...storage", `${hook} ...storage`);
 }
 

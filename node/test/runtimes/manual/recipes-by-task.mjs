@@ -76,6 +76,40 @@ function tolerateWarnings(code) {
   expectWarnings(...warnings.map(() => code));
 }
 
+async function checkAllowlist(context, code) {
+  for (const app of await inEachFramework(context, changed(code, "20/", "2/"), "isOffice", 2)) {
+    seen.peer = "10.0.0.1";
+    for (const address of ["203.0.113.7", "::ffff:203.0.113.7", "2001:db8:1:2::3"])
+      await passes(app, "/", 3, from(address));
+    for (const chain of ["203.0.113.7, 192.0.2.1", "192.0.2.2", "2001:db8:2::3"])
+      await limits(app, "/", 2, from(chain));
+    expectWarnings();
+    seen.peer = undefined;
+    await limits(app, "/", 2);
+    tolerateWarnings(/^unknown_peer/);
+  }
+}
+
+async function checkDenylist(context, code) {
+  for (const app of await inEachFramework(context, code, "isWelcome", 0)) {
+    for (const address of ["198.51.100.7", "::ffff:198.51.100.7", "64:ff9b::198.51.100.7", "2001:db8:bad:1::7"]) {
+      seen.peer = address;
+      const { status, headers } = await app.ask("/");
+      assert.deepEqual([status, headers["retry-after"]], [429, undefined]);
+      seen.peer = "10.0.0.1";
+      for (const chain of [address, `192.0.2.1, ${address}`]) await limits(app, "/", 0, from(chain));
+    }
+    await limits(app, "/", 0, from("198.51.100.7:4711"));
+    for (const chain of ["198.51.101.7", "198.51.100.7, 2001:db8:1::7"]) await passes(app, "/", 1, from(chain));
+    expectWarnings();
+    seen.peer = undefined;
+    await passes(app, "/", 1);
+    seen.peer = "198.51.100.7";
+    await limits(app, "/", 0, from("192.0.2.1"));
+    tolerateWarnings(/^(unknown_peer|untrusted_forwarding_field)/);
+  }
+}
+
 const ADA = header("x-token", "ada-secret");
 const INVENTED = header("x-token", "invented");
 const USERS = "Limit each user, and guests by address";
@@ -156,37 +190,9 @@ export const PASTED = {
     const digest = createHmac("sha256", app.SECRET).update("2001:db8:1:3::/64").digest("hex");
     assert.equal((await app.ask("/key", from("2001:db8:1:3::1"))).body, digest);
   },
-  async "Exempt some addresses"(context, code) {
-    for (const app of await inEachFramework(context, changed(code, "20/", "2/"), "isOffice", 2)) {
-      seen.peer = "10.0.0.1";
-      for (const address of ["203.0.113.7", "::ffff:203.0.113.7", "2001:db8:1:2::3"])
-        await passes(app, "/", 3, from(address));
-      for (const chain of ["203.0.113.7, 192.0.2.1", "192.0.2.2", "2001:db8:2::3"])
-        await limits(app, "/", 2, from(chain));
-      expectWarnings();
-      seen.peer = undefined;
-      await limits(app, "/", 2);
-      tolerateWarnings(/^unknown_peer/);
-    }
-  },
-  async "Deny some addresses"(context, code) {
-    for (const app of await inEachFramework(context, code, "isWelcome", 0)) {
-      for (const address of ["198.51.100.7", "::ffff:198.51.100.7", "64:ff9b::198.51.100.7", "2001:db8:bad:1::7"]) {
-        seen.peer = address;
-        const { status, headers } = await app.ask("/");
-        assert.deepEqual([status, headers["retry-after"]], [429, undefined]);
-        seen.peer = "10.0.0.1";
-        for (const chain of [address, `192.0.2.1, ${address}`]) await limits(app, "/", 0, from(chain));
-      }
-      await limits(app, "/", 0, from("198.51.100.7:4711"));
-      for (const chain of ["198.51.101.7", "198.51.100.7, 2001:db8:1::7"]) await passes(app, "/", 1, from(chain));
-      expectWarnings();
-      seen.peer = undefined;
-      await passes(app, "/", 1);
-      seen.peer = "198.51.100.7";
-      await limits(app, "/", 0, from("192.0.2.1"));
-      tolerateWarnings(/^(unknown_peer|untrusted_forwarding_field)/);
-    }
+  async "Exempt or deny some addresses"(context, code) {
+    await checkAllowlist(context, code);
+    await checkDenylist(context, code);
   },
   // recipes-ban.mjs has the other frameworks, and what escapes a ban.
   async "Ban a client"(context, code, clock) {
@@ -303,9 +309,9 @@ export const PASTED = {
     await limits(app, "/", 95);
   },
   async "Settle the true cost"(context, code) {
-    await limits(await paste(context, code), "/chat", 4, post({}));
-    const refund = inline("Settle the true cost", "tokens.refund");
-    await passes(await paste(context, changed(code, "tokens.settle(request, used)", refund)), "/chat", 20, post({}));
+    await limits(await paste(context, code), "/query", 4, post({}));
+    const refund = inline("Settle the true cost", "rows.refund");
+    await passes(await paste(context, changed(code, "rows.settle(request, 3000)", refund)), "/query", 20, post({}));
   },
   async "Reset a client"(context, code) {
     const app = await paste(context, code, "codes");
@@ -313,7 +319,7 @@ export const PASTED = {
     await passes(app, "/verify/0", 1, ada);
     assert.equal((await app.ask("/verify/314159", ada)).body, '"verified"');
     await limits(app, "/verify/0", 3, ada);
-    await evaluate(inline("Reset a client from elsewhere", "codes.reset"), { codes: app.codes });
+    await evaluate(inline("Reset a client", "codes.reset"), { codes: app.codes });
     await limits(app, "/verify/0", 3, ada);
     assert.equal(await next(app, "/verify/0", 0, post({})), 403);
   },

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { changed } from "../../support/manual.mjs";
 import { pagesOf } from "../../support/pages.mjs";
 import { seen } from "../../support/servers.mjs";
-import { configured, RECIPE_PAGES } from "./pasted-recipes.mjs";
+import { configured, exampleSections, RECIPE_PAGES } from "./pasted-recipes.mjs";
 import { adapted, files, serve, withCommon } from "./recipes.mjs";
 
 /** An async function that takes a response, with the indented lines that follow. Other frameworks use other names. */
@@ -51,7 +51,8 @@ function failingCopies(block) {
 
 /** Returns a block as a program on Express 4. A recipe stands alone, and any other block continues its section. */
 function onExpress4(section, earlierBlocks, block) {
-  let code = RECIPE_PAGES.includes(section.page) ? configured(block) : adapted(earlierBlocks.join("") + block);
+  const isRecipe = RECIPE_PAGES.includes(section.page) || exampleSections.includes(section);
+  let code = isRecipe ? configured(block) : adapted(earlierBlocks.join("") + block);
   if (/\bcommon\b/.test(code) && !code.includes("const common")) code = withCommon(code);
   if (!code.includes("const app")) code = APPLICATION + code;
   return changed(code, 'from "express"', 'from "express4"') + FAILURE;
@@ -79,7 +80,7 @@ test("the error of each async Express handler reaches next", async (context) => 
   const pages = ["plain", "web", "framework", "worker", "migration"].flatMap(pagesOf);
   const sections = pages.flatMap((page) => page.sections()).filter((section) => section.hasBlocks());
   let failures = 0;
-  for (const section of sections) {
+  for (const section of [...sections, ...exampleSections]) {
     const blocks = section.blocks();
     for (const [index, block] of blocks.entries()) {
       for (const copy of failingCopies(block)) {

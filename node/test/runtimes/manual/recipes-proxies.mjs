@@ -47,8 +47,8 @@ export const PROXIES = {
     }
     assert.equal(await next(app, "/", 0, secret(SITE_SECRET)), 200);
 
-    // The quick start's limit, which the page says to delete, knows no secret.
-    assert.ok(SITE_LIMIT.includes(`name: "${inline("Server-side rendering", "api")}"`));
+    // The quick start's limit, which the example says to delete, knows no secret.
+    for (const each of [SITE_LIMIT, code]) assert.ok(each.includes('name: "api"'));
     await limits(await paste(context, SITE_LIMIT + code), "/", 5, secret(SITE_SECRET));
 
     context.after(() => Object.assign(process.env, { SITE_SECRET }));
@@ -60,8 +60,6 @@ export const PROXIES = {
   async "Find the number of proxies"(context, code) {
     const app = await paste(context, code);
     const forwarded = "192.0.2.99, 203.0.113.9, 198.51.100.4";
-    assert.deepEqual(JSON.parse((await app.ask("/proxies", from(forwarded))).body), { forwarded });
-    expectWarnings(/^untrusted_forwarding_field/);
-    await limits(app, "/", 4);
+    assert.equal((await app.ask("/proxies", from(forwarded))).body, inline("Find the number of proxies", '"192.'));
   },
 };

@@ -5,17 +5,18 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { ManualClock } from "ratelimit-rs";
 import { setClock } from "ratelimit-rs/testing";
-import { readManual } from "../../support/manual.mjs";
+import { changed, readExample, readManual } from "../../support/manual.mjs";
 import { pagesOf } from "../../support/pages.mjs";
 import { startRedis } from "../../support/redis.mjs";
 import { seen, served } from "../../support/servers.mjs";
 import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
-import { RECIPE_PAGES, SITE_LIMIT, configured, inline, paste, recipeOf, recipeSections, sectionOf } from "./pasted-recipes.mjs";
+import { EXAMPLES, RECIPE_PAGES, SITE_LIMIT, configured, inline, paste, recipeOf, recipeSections, sectionOf } from "./pasted-recipes.mjs";
 import "./recipes-ban.mjs";
 import { ATTACHING, PASTED } from "./recipes-by-task.mjs";
 import "./recipes-disconnects.mjs";
@@ -231,7 +232,7 @@ const withCode = recipeSections.filter((section) => section.hasBlocks()).map(({ 
 for (const title of new Set([...withCode, ...Object.keys(PASTED)])) {
   test(`the recipe "${title}" works when pasted alone`, async (context) => {
     assert.ok(title in PASTED, "add this recipe to recipes-by-task.mjs or recipes-proxies.mjs");
-    assert.ok(sectionOf(title).hasTabs(), "the Python block must come directly before it");
+    assert.ok(title in EXAMPLES || sectionOf(title).hasTabs(), "the Python block must come directly before it");
     const clock = new ManualClock(0);
     context.after(setClock(clock));
     seen.peer = "127.0.0.1";
@@ -255,14 +256,29 @@ for (const title of withCode.filter((each) => !recipeOf(each).includes("byIp(") 
   });
 }
 
+test("each program in examples/recipes starts and responds", async (context) => {
+  const all = readdirSync(join(import.meta.dirname, "../../../../examples/recipes")).filter((file) => file.endsWith(".mjs"));
+  assert.deepEqual(all.sort(), Object.values(EXAMPLES).sort());
+  for (const file of all) {
+    const program = adapted(changed(readExample(`recipes/${file}`), "redis://127.0.0.1:6379", "memory://"))
+      .replace(/name: "(?=[a-z])/g, `name: "${randomUUID()}.`);
+    const [, method, path] = /app\.(get|post)\("(.*?)"/.exec(program);
+    const request = { method: method.toUpperCase(), ...header("x-token", "ada-secret") };
+    seen.peer = "192.0.2.1";
+    assert.equal((await (await serve(context, program)).ask(path, request)).status, 200, file);
+  }
+  expectWarnings();
+});
+
 test("the recipes that read the address work in a worker without nodejs_compat", async (context) => {
-  const list = (title, count) => `${inline(title, "const ")};
-    limits.push(rateLimit("sliding ${count}/day", { key: clientIp, ${inline(title, "skip: ")} }));`;
+  const [allowlist, skip] = ["const ", "skip: "].map((start) => inline("Exempt or deny some addresses", start));
   const worker = await startWorker(context, `import { byIp, rateLimit } from "ratelimit-rs/fetch";
     const [clientIp, common, limits] = [byIp(), {}, []];
-    ${list("Exempt some addresses", 2)}
-    ${list("Deny some addresses", 0)}
-    ${recipeOf("Hash the addresses").replace("app.use", "limits.push").replace("/minute", "/day")}
+    ${allowlist};
+    limits.push(rateLimit("sliding 2/day", { key: clientIp, ${skip} }));
+    const abusers = new Set(["198.51.100.7", "2001:db8:bad:1::/64"]);
+    limits.push(rateLimit("0/day", { key: clientIp, ${changed(skip, "office", "!abusers")} }));
+    ${recipeOf("Hash the addresses").replace(/^app\.get.*/m, "").replace("app.use", "limits.push").replace("/minute", "/day")}
     export default { fetch: limits.reduce((handler, limited) => limited(handler), () => new Response()) };`);
   const expected = { "203.0.113.7": 5, "2001:db8:1:2::7": 5, "192.0.2.1": 2, "198.51.100.7": 0, "2001:db8:bad:1::7": 0 };
   for (const [address, count] of Object.entries(expected)) {

@@ -25,6 +25,17 @@ from ratelimit.web import RateLimit
 
 FRAMEWORKS = ("FastAPI", "Flask", "Django")
 PAGES = {page: manual.page(page) for page in RECIPE_PAGES}
+EXAMPLES = {
+    "Count by address and user together": "address_and_user.py",
+    "Degrade instead of denying": "soft_limit.py",
+    "Delay requests instead of denying": "delayed_requests.py",
+    "Hash the addresses": "hashed_ip.py",
+    "Make retries count": "counted_retries.py",
+    "Read the remaining requests in a handler": "remaining_requests.py",
+    "Reset a client": "reset_client.py",
+    "Server-side rendering": "site_secret.py",
+}
+"""The recipes that are files in examples/recipes, by the title under which tests paste them."""
 Change = tuple[str, str]
 OTHER_ROUTES = """
 from ratelimit.web import exempt
@@ -52,7 +63,20 @@ def recipes_of(page: str) -> dict[str, str]:
     return recipes
 
 
+def example(title: str) -> manual.Markdown:
+    """Returns an example's source, whose docstring has code spans as a page does."""
+    return manual.page(f"examples/recipes/{EXAMPLES[title]}")
+
+
+def example_as_recipe(title: str) -> str:
+    """Returns an example without its docstring and its application, which the quick start's replaces."""
+    _, _docstring, code = example(title).text.split('"""', 2)
+    before, after = code.split("app = FastAPI()\n")
+    return before + after
+
+
 RECIPES = {title: block for page in PAGES for title, block in recipes_of(page).items()}
+RECIPES |= {title: example_as_recipe(title) for title in EXAMPLES}
 SITE_LIMIT = RECIPES["Your configuration"].rpartition("\n\n")[2]
 LONG_WINDOW = ("/minute", "/366d")
 """For tests on Redis, which has its own clock."""

@@ -15,27 +15,31 @@ BANNED = "203.0.113.9"
 PREFLIGHT = [("origin", b"https://app.example"), ("access-control-request-method", b"GET")]
 
 
-@paste("Deny some addresses")
+def attached_like_a_ban(framework: str, name: str) -> str:
+    return {
+        "FastAPI": "app.add_middleware(RateLimitMiddleware, limit=bans)",
+        "Flask": inline("bans.init_app").replace("(app)", "(flask_app)"),
+        "Django": inline("deny_banned ="),
+    }[framework].replace("bans", name)
+
+
+@paste("Exempt or deny some addresses")
 def test_a_denylist(recipe: Recipe) -> None:
-    app = recipe.start(more=OTHER_ROUTES)
+    attached = (attached_like_a_ban("FastAPI", "denylist"), attached_like_a_ban(recipe.framework, "denylist"))
+    app = recipe.start(attached, more=OTHER_ROUTES, middleware="deny_banned")
     for address in ("198.51.100.7", "::ffff:198.51.100.7", "64:ff9b::198.51.100.7", "2001:db8:bad:1::7"):
         forged = [via_proxy(f"192.0.2.1, {address}"), via_proxy("192.0.2.1", peer=address)]
         for client in [{"peer": address}, via_proxy(address), *forged]:
             assert [call(app, url, **client).status for url in ("/", "/own")] == [429, 429]
     assert "retry-after" not in dict(call(app, peer="198.51.100.7").headers)
-    assert call(app, "/health", peer="198.51.100.7").status == 200
+    assert call(app, "/health", peer="198.51.100.7").status == (429 if recipe.framework == "Django" else 200)
     for client in ({"peer": "198.51.101.7"}, {"peer": None}, via_proxy("198.51.100.7, 2001:db8:1::7")):
         assert passed(app, **client) == 8
 
 
 def with_bans(recipe: Recipe, *changes: Change) -> Any:
     line = "app.add_middleware(RateLimitMiddleware, limit=bans)"
-    own_line = {
-        "FastAPI": line,
-        "Flask": inline("bans.init_app").replace("(app)", "(flask_app)"),
-        "Django": inline("deny_banned ="),
-    }
-    attached = SITE_LIMIT.replace("100/", "5/") + own_line[recipe.framework]
+    attached = SITE_LIMIT.replace("100/", "5/") + attached_like_a_ban(recipe.framework, "bans")
     return recipe.start((line, attached), *changes, more=OTHER_ROUTES, middleware="deny_banned")
 
 

@@ -1,6 +1,5 @@
 """Each example of docs/guides/proxies.md does what the page says when pasted alone."""
 
-import json
 from typing import Any
 
 import manual
@@ -10,7 +9,7 @@ import werkzeug
 from extract_python import QUICK_START
 from fastapi.responses import PlainTextResponse
 from interfaces import call, passed
-from pasted_recipes import PAGES, Recipe, paste, untested, via_proxy
+from pasted_recipes import PAGES, Recipe, example, paste, untested, via_proxy
 from pasted_recipes import recipe as recipe
 
 from ratelimit.web import RateLimit, by_ip
@@ -67,15 +66,12 @@ def test_a_load_balancer_behind_cloudflare(recipe: Recipe) -> None:
 def test_finding_the_number_of_proxies(recipe: Recipe) -> None:
     app, chain = recipe.start(), "192.0.2.99, 203.0.113.9, 198.51.100.4"
     report = call(app, "/proxies", **via_proxy(chain)).body.decode()
-    section = PAGES[PROXIES].section(recipe.title)
-    assert section.block("json") == f"{report}\n"
+    assert PAGES[PROXIES].section(recipe.title).inline('"192.0.2.99') == report
     lines = [("x-forwarded-for", entry.encode()) for entry in chain.split(", ")]  # HAProxy adds a line of its own.
     assert call(app, "/proxies", peer="10.0.0.1", lines=lines).body.decode() == report
-    assert passed(app) == 5
-    table = {row[0].strip("`"): row[1].strip("`") for row in section.rows()}
-    assert len(table) == 5
-    for proxies, key in table.items():
-        limit = RateLimit("sliding 3/minute", key=by_ip(trusted_proxies=json.loads(proxies)))
+    keys = ["10.0.0.2", "198.51.100.4", "203.0.113.9", "192.0.2.99"]
+    for proxies, key in [*enumerate(keys), (["10.0.0.0/8", "198.51.100.0/24"], "203.0.113.9")]:
+        limit = RateLimit("sliding 3/minute", key=by_ip(trusted_proxies=proxies))
         call(limit.asgi(PlainTextResponse()), peer="10.0.0.2", lines=[("x-forwarded-for", chain.encode())])
         assert limit.limiter.remaining(key) == 2
 
@@ -95,11 +91,11 @@ def test_only_the_secret_exempts_a_request(recipe: Recipe, monkeypatch: pytest.M
 
 
 @paste("Server-side rendering", "FastAPI")
-def test_the_site_stays_limited_beside_the_limit_that_the_page_names(
+def test_the_site_stays_limited_beside_the_limit_that_the_example_names(
     recipe: Recipe, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SITE_SECRET", "open sesame")
-    name = PAGES[PROXIES].section("Server-side rendering").inline("api")
+    name = example(recipe.title).inline("api")
     block = manual.page(QUICK_START).block("python", containing=f'name="{name}"')
     _configuration, _, old_limit = block.rpartition("\n\n")
     app = recipe.start(("SITE_SECRET = os", f"{old_limit}\nSITE_SECRET = os"))

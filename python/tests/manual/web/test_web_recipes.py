@@ -1,4 +1,4 @@
-"""Each recipe of docs/guides/recipes.md does what the page says when pasted alone, in FastAPI, Flask and Django."""
+"""Each recipe of docs/guides/recipes.md and examples/recipes does what it says, in FastAPI, Flask and Django."""
 
 import asyncio
 import hmac
@@ -8,19 +8,23 @@ from types import SimpleNamespace
 from typing import Any
 
 import httpx
+import manual
 import pytest
 from conftest import Redis, eventually
 from django.http import HttpResponse
 from django.urls import path
+from extract_python import pasted
 from fastapi.responses import JSONResponse, PlainTextResponse
 from interfaces import call, django_site, passed, warns
 from pasted_recipes import (
+    EXAMPLES,
     LONG_WINDOW,
     OTHER_ROUTES,
     RECIPES,
     SITE_LIMIT,
     Change,
     Recipe,
+    example,
     inline,
     paste,
     recipes_of,
@@ -42,6 +46,7 @@ INVENTED = [("x-token", b"invented")]
 
 def test_each_recipe_has_a_test() -> None:
     assert untested(PAGE, "test_web_recipes.py", "test_ban_recipes.py") == []
+    assert {file.name for file in (manual.ROOT / "examples/recipes").glob("*.py")} == set(EXAMPLES.values())
 
 
 @paste("Your configuration")
@@ -51,15 +56,16 @@ def test_workers_share_a_limit(recipe: Recipe, redis: Redis) -> None:
     assert passed(recipe.start(LONG_WINDOW)) == 3
 
 
-@pytest.mark.parametrize("recipe", [(title, "FastAPI") for title in recipes_of(PAGE)], indirect=True, ids=str)
+@pytest.mark.parametrize("recipe", [(each, "FastAPI") for each in recipes_of(PAGE) | EXAMPLES], indirect=True, ids=str)
 def test_a_recipe_keeps_the_proxies_and_the_store(
-    recipe: Recipe, redis: Redis, client: Client, caplog: pytest.LogCaptureFixture
+    recipe: Recipe, redis: Redis, client: Client, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setenv("SITE_SECRET", "open sesame")
     recipe.store = redis.url
     request = via_proxy("203.0.113.1")
     request["lines"] += [*ADA, ("x-api-key", b"key-of-ada")]
     with warns(caplog):
-        app = recipe.start(LONG_WINDOW, more="" if 'name="api"' in RECIPES[recipe.title] else SITE_LIMIT)
+        app = recipe.start(LONG_WINDOW, more="" if 'name="api"' in pasted(RECIPES[recipe.title]) else SITE_LIMIT)
         for url, methods in app.openapi()["paths"].items():
             assert [call(app, url, method.upper(), **request).status for method in methods] == [200]
     assert client.keys(f"*{recipe.prefix}*api*")
@@ -69,8 +75,8 @@ USERS = "Limit each user, and guests by address"
 
 
 def with_users(recipe: Recipe, *changes: Change) -> Any:
-    user_id = {"FastAPI": "request.state.user_id", "Flask": "g.user_id", "Django": "request.user.pk"}
-    return recipe.start(("request.state.user_id", inline(user_id[recipe.framework])), *changes)
+    user_id = {"FastAPI": "request.state.user_id", "Flask": inline("g.user_id"), "Django": inline("request.user.pk")}
+    return recipe.start(("request.state.user_id", user_id[recipe.framework]), *changes)
 
 
 @paste(USERS)
@@ -173,9 +179,9 @@ def test_the_store_holds_only_digests(recipe: Recipe, redis: Redis, client: Clie
     assert hmac.new(recipe["SECRET"], b"203.0.113.1", "sha256").hexdigest() in hashed
 
 
-@paste("Exempt some addresses")
+@paste("Exempt or deny some addresses")
 def test_an_allowlist(recipe: Recipe) -> None:
-    app = recipe.start()
+    app = recipe.start(("app.add_middleware(RateLimitMiddleware, limit=denylist)", ""))
     for chain in ("203.0.113.7", "2001:db8:1:2::7"):
         assert passed(app, times=21, **via_proxy(chain)) == 21
     for chain in ("203.0.113.7, 198.51.100.1", "2001:db8:2::7", "nonsense"):
@@ -185,7 +191,7 @@ def test_an_allowlist(recipe: Recipe) -> None:
 
 
 def with_retries(recipe: Recipe, *changes: Change) -> Any:
-    status = ("status_code=429", inline("status=429"))
+    status = ("status_code=429", example(recipe.title).inline("status=429"))
     own_lines = {
         "FastAPI": [],
         "Flask": [
@@ -312,7 +318,7 @@ def test_one_notification_for_each_client(recipe: Recipe, caplog: pytest.LogCapt
 @paste("Read the remaining requests in a handler")
 def test_the_remaining_requests(recipe: Recipe) -> None:
     app = recipe.start()
-    assert json.loads(call(app, "/quota").body) == json.loads(inline('{"remaining"'))
+    assert json.loads(call(app, "/quota").body) == json.loads(example(recipe.title).inline('{"remaining"'))
     with limits_off():
         assert json.loads(call(app, "/quota").body) == {"remaining": None}
 
@@ -376,11 +382,11 @@ def test_a_request_that_would_wait_too_long_is_denied(recipe: Recipe) -> None:
 @paste("Settle the true cost")
 def test_settling(recipe: Recipe) -> None:
     app = recipe.start()
-    assert ";a=9000;" in dict(call(app, "/chat", "POST").headers)["ratelimit"]
-    assert (recipe["tokens"].limiter.remaining("192.0.2.1"), passed(app, "/chat", "POST")) == (7000, 3)
-    for change, left in [(("3000", "3"), 9997), (("tokens.settle(request, used)", inline("tokens.refund")), 10_000)]:
-        call(recipe.start(change), "/chat", "POST")
-        assert recipe["tokens"].limiter.remaining("192.0.2.1") == left
+    assert ";a=9000;" in dict(call(app, "/query", "POST").headers)["ratelimit"]
+    assert (recipe["rows"].limiter.remaining("192.0.2.1"), passed(app, "/query", "POST")) == (7000, 3)
+    for change, left in [(("3000", "3"), 9997), (("rows.settle(request, 3000)", inline("rows.refund")), 10_000)]:
+        call(recipe.start(change), "/query", "POST")
+        assert recipe["rows"].limiter.remaining("192.0.2.1") == left
 
 
 @paste("Reset a client")
@@ -397,4 +403,4 @@ def test_a_reset_from_elsewhere(recipe: Recipe) -> None:
     app = recipe.start()
     for _ in range(2):
         assert passed(app, "/verify/0", "POST", lines=ADA) == 3
-        eval(inline("codes.reset"), recipe.names)
+        eval(example(recipe.title).inline("codes.reset"), recipe.names)
