@@ -31,8 +31,12 @@ ACCOUNTS = {"key-of-ada": Account("ada", "free"), "key-of-bob": Account("bob", "
 PLANS = {"free": limits.limit("5/minute", name="free"), "paid": limits.limit("1000/minute", name="paid")}
 
 
-async def authenticate(request: Request, x_api_key: Annotated[str, Header()]) -> None:
-    """Validates the API key, and stores the account on the request for the limit and the route."""
+async def authenticate(request: Request, x_api_key: Annotated[str, Header()] = "") -> None:
+    """Validates the API key, and stores the account on the request for the limit and the route.
+
+    The header needs its default. FastAPI would skip this function if a required one were missing, but still run the
+    limit, which would then fail with a 500.
+    """
     if x_api_key not in ACCOUNTS:
         raise HTTPException(401, "unknown API key")
     request.state.account = ACCOUNTS[x_api_key]

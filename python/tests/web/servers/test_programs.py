@@ -17,6 +17,7 @@ def test_the_fastapi_service_limits_by_plan() -> None:
         assert '"free";a=0;w=' in free[5].headers["ratelimit"]
         assert [server.ask("/items", x_api_key="key-of-bob").status for _ in range(6)] == [200] * 6
         assert server.ask("/items", x_api_key="made-up").status == 401
+        assert server.ask("/items").status == 401
 
 
 def test_the_flask_application_limits_the_site() -> None:
