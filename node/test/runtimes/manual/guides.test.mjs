@@ -36,6 +36,11 @@ function loadRecipe(page, heading, expression) {
   return load(heading, codeOf(page, heading).replace(REDIS, "memory://"), expression);
 }
 
+/** Like `loadRecipe`, for a file in examples/plans. */
+function loadPlansExample(name, expression) {
+  return load(name, readExample(`plans/${name}.ts`).replace(REDIS, "memory://"), expression);
+}
+
 function freezeTime(context, time) {
   context.mock.timers.enable({ apis: ["Date"], now: Date.parse(time) });
   context.after(setClock());
@@ -55,7 +60,7 @@ for (const [timeZone, midnight, hours] of [
   ["Australia/Adelaide", "2027-04-03T13:30Z", 25],
 ]) {
   test(`a daily quota lasts for a day of ${hours} hours in ${timeZone}`, async (context) => {
-    const mayExport = await loadRecipe("plans.md", "Reset a quota at local midnight", "mayExport");
+    const mayExport = await loadPlansExample("local_midnight", "mayExport");
     const exports = () => allowed(11, () => mayExport("ada", timeZone));
     freezeTime(context, midnight);
     assert.equal(await exports(), 10);
@@ -68,11 +73,7 @@ for (const [timeZone, midnight, hours] of [
 
 test("the bucket of a tenant follows its setting", async (context) => {
   const names = "{ bucket, saveSetting, settings, FREE }";
-  const { bucket, saveSetting, settings, FREE } = await loadRecipe(
-    "plans.md",
-    "Give each tenant its own bucket",
-    names,
-  );
+  const { bucket, saveSetting, settings, FREE } = await loadPlansExample("tenant_buckets", names);
   const calls = (tenant) =>
     allowed(200, async () => (await bucket(settings.get(tenant) ?? FREE).check(tenant)).allowed);
   freezeTime(context, "2027-01-01T00:00Z");

@@ -10,6 +10,7 @@ from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
+import fastapi
 import flask
 import manual
 import pytest
@@ -80,7 +81,8 @@ def test_taking_what_is_left_ends_and_keeps_the_limit(down: Outage) -> None:
 
 def test_the_usage_endpoint_shows_no_numbers(down: Outage) -> None:
     policy = "60/minute; 1000/month"
-    usage = run(PLANS, "async def usage(", quota=down.limiter(policy))["usage"]
+    names = {**vars(fastapi), "app": fastapi.FastAPI(), "authenticate": lambda: None}
+    usage = run(PLANS, "async def usage(", quota=down.limiter(policy), **names)["usage"]
     with pytest.raises(HTTPException, match="503"):
         asyncio.run(usage(SimpleNamespace(state=SimpleNamespace(user="ada", limits=policy))))
 

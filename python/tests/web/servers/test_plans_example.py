@@ -77,7 +77,9 @@ def api(tmp_path: Path) -> Iterator[OnRedis]:
 
 def test_four_workers_share_a_quota_across_an_upgrade_and_the_end_of_a_month(api: OnRedis) -> None:
     api.sql("UPDATE plans SET per_month = CASE name WHEN 'free' THEN 20 ELSE 50 END")
-    assert api.workers[0].ask("/usage", x_api_key="unknown").status == 401
+    for path in ("/items", "/usage"):
+        assert api.workers[0].ask(path).status == 401
+        assert api.workers[0].ask(path, x_api_key="unknown").status == 401
 
     first = api.get("/items")
     assert first.headers["ratelimit-policy"] == '"minute";q=60;w=60, "month";q=20'

@@ -4,3 +4,4 @@
 
 mod governor;
 mod install;
+mod plans;
