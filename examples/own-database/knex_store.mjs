@@ -1,5 +1,7 @@
 // Limits in MySQL or MariaDB (with mysql2) or in SQLite (with better-sqlite3). Await `start()` once in each process.
 //
+//     npm install knex mysql2
+//
 // Set RATELIMIT_DATABASE_URL to mysql://user:password@host/database, or to sqlite:///ratelimit.db. SQLite needs a file
 // of its own, or your transactions would block checks.
 import knex from "knex";

@@ -1,4 +1,7 @@
-"""Limits in MongoDB, with PyMongo. Set RATELIMIT_MONGODB to a URL with a database, such as mongodb://localhost/app."""
+"""Limits in MongoDB, with PyMongo. Set RATELIMIT_MONGODB to a URL with a database, such as mongodb://localhost/app.
+
+MongoDB's retryable writes are safe here, because the server applies each only once.
+"""
 
 import os
 

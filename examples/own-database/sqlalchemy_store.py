@@ -1,5 +1,7 @@
 """Limits in MySQL, MariaDB or SQLite, with SQLAlchemy 2.0.43 or later. Call `start()` once in each process.
 
+pip install "sqlalchemy>=2.0.43" pymysql
+
 Set RATELIMIT_DATABASE_URL to mysql+pymysql://user:password@host/database, or to sqlite:///ratelimit.db. Name a sync
 driver even in an async application. SQLite needs a file of its own, or your transactions would block checks.
 """
