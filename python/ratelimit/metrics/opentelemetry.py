@@ -41,6 +41,8 @@ def observe(limiters: Mapping[str, Handle | Concurrency], meter: Meter | None = 
 
     A later call adds its limiters. One that reuses a name replaces the earlier limiter, with a `metrics` warning.
 
+    Each process reports its own numbers. Give each worker its own `service.instance.id`, and sum in your backend.
+
     Args:
         limiters: The limiters, keyed by the value of their `limiter` attribute. The mapping is read at each collection,
             so entries can be added later.

@@ -32,7 +32,9 @@ def register(limiters: Mapping[str, Handle | Concurrency], registry: CollectorRe
     """Reports the limiters' statistics to Prometheus, from one process or from several workers. Call it once.
 
     In multiprocess mode, each process writes its statistics once a second and at exit, so a worker that is killed, or
-    that ends with `os._exit`, loses at most its last second.
+    that ends with `os._exit`, loses at most its last second. The counters are summed over all workers, including those
+    that have exited, with or without gunicorn's `--preload`. The key gauges show the maximum of the live workers, and
+    the cluster gauges have a `pid` label.
 
     A forked process starts to write after its first decision, or when it joins a cluster. With the start method `fork`,
     a `multiprocessing` job that does not use a limiter therefore leaves no files. With `spawn` or `forkserver`, a job
