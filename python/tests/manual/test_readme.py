@@ -33,16 +33,19 @@ def test_pip_finds_the_package_where_the_readme_and_the_quick_start_say():
     install, quick_start = manual.page("README.md").section("Install"), manual.page("docs/quickstart/python.md")
     in_readme = re.findall(r"`pip install ([^`]+)`", install.text)
     in_quick_start = re.findall(r"pip install (\S+) fastapi uvicorn", quick_start.text)
-    assert in_readme[0] == in_quick_start[0]
+    in_install_page = re.findall(r"(?m)^pip install (.+)", manual.page("docs/install.md").section("Python").block("sh"))
+    assert in_readme[0] == in_quick_start[0] == in_install_page[0]
     assert '\nname = "ratelimit-rs"\n' in (manual.ROOT / "python/pyproject.toml").read_text("utf-8")
     # A page may install from the registry, from git or from a checkout.
-    assert {*in_readme, *in_quick_start} <= {"ratelimit-rs", '"git+URL#subdirectory=python"', "CHECKOUT/python"}
+    packages = {*in_readme, *in_quick_start, *in_install_page}
+    assert packages <= {"ratelimit-rs", '"git+URL#subdirectory=python"', "CHECKOUT/python"}
 
 
 def test_npm_finds_the_package_where_the_readme_and_the_quick_start_say():
     install, quick_start = manual.page("README.md").section("Install"), manual.page("docs/quickstart/javascript.md")
     command = install.inlines("npm install ")[0]
     assert f"{command} express" in quick_start.section("Install").block("sh").splitlines()
+    assert command in manual.page("docs/install.md").section("JavaScript").inlines("npm install ")
     # From git, npm installs the package in the repository's root.
     name = json.loads((manual.ROOT / "package.json").read_text("utf-8"))["name"]
     assert command in (f"npm install {name}", "npm install git+URL")
@@ -56,9 +59,9 @@ def test_npm_finds_the_archive_where_the_pages_say():
     )
     directory = re.search(r'main\.mjs archive "(.*)"', plan)[1]
     found = [(page, path) for page in manual.pages() for path in re.findall(r"CHECKOUT/([^\s`]+\.tgz)", page.text)]
-    # An install from git compiles each time, so these pages offer the archive until the package is on npm.
+    # An install from git compiles each time, so the install page offers the archive until the package is on npm.
     if "npm install git+URL" in manual.page("README.md").text:
-        assert {"README.md", "docs/quickstart/javascript.md"} <= {page.name for page, _ in found}
+        assert "docs/install.md" in {page.name for page, _ in found}
     for page, path in found:
         assert re.search(r"\bmake npm\b", page.text), page.name
         assert manual.ROOT / path == manual.ROOT / directory / "*.tgz", page.name
