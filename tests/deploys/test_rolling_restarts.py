@@ -1,4 +1,4 @@
-"""Real servers with a `cluster://` URL and the manual's shutdown code keep their counts over rolling restarts."""
+"""Real servers with a `cluster://` URL and the examples' shutdown code keep their counts over rolling restarts."""
 
 import http.client
 import os
@@ -17,6 +17,7 @@ import manual
 from ports import free_port
 
 LEAVING = manual.page("docs/reference/cluster.md").section("Leaving")
+EXAMPLES = manual.ROOT / "examples/cluster-shutdown"
 WAIT_S = 120
 READY = "ready to serve"
 
@@ -33,7 +34,7 @@ marks.check(str(generation))
 print("{READY}", flush=True)
 """
 
-FASTAPI = f"""{LEAVING.block("python", "FastAPI")}{PYTHON_START}
+FASTAPI = f"""{(EXAMPLES / "fastapi_app.py").read_text()}{PYTHON_START}
 from ratelimit.web import RateLimitMiddleware
 
 app.add_middleware(RateLimitMiddleware, limit="sliding 10/day", name="api", **options)
@@ -56,9 +57,8 @@ def shut_down():
     {LEAVING.inline("Cluster.leave_all()")}
 """
 
-DJANGO = f"""{LEAVING.block("python", "django_app")}{PYTHON_START}
+DJANGO = f"""{PYTHON_START}
 from django.conf import settings
-from django.core.asgi import get_asgi_application
 from django.http import HttpResponse
 from django.urls import path
 from ratelimit.web import RateLimit
@@ -66,10 +66,10 @@ from ratelimit.web import RateLimit
 settings.configure(ROOT_URLCONF=__name__)
 limit = RateLimit("sliding 10/day", name="api", **options)
 urlpatterns = [path("", limit.django(lambda request: HttpResponse()))]
-{LEAVING.inline("application =")}
+{(EXAMPLES / "django_asgi.py").read_text()}
 """
 
-EXPRESS = f"""{LEAVING.block("js")}
+EXPRESS = f"""{(EXAMPLES / "leave-on-sigterm.mjs").read_text()}
 import express from "express";
 import {{ shared }} from "ratelimit-rs";
 import {{ rateLimit }} from "ratelimit-rs/express";
@@ -83,7 +83,7 @@ await marks.check(String(generation));
 const app = express();
 app.get("/endless", (request, response) => response.write("hello"));
 app.get("/", rateLimit("sliding 10/day", {{ name: "api", ...options }}), (request, response) => response.end());
-{LEAVING.inline("leaveOnSigterm(").replace("3000", 'process.env.PORT, "127.0.0.1"')};
+leaveOnSigterm(app.listen(process.env.PORT, "127.0.0.1"));
 console.log("{READY}");
 """
 

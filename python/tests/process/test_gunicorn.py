@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.request import urlopen
 
+import manual
 import pytest
 from conftest import free_port
 
@@ -105,8 +106,8 @@ def test_workers_share_a_limit_that_outlasts_a_reload(
         address = f"cluster://?listen={listen}"
         if not loading:
             # HUP ends all workers at once, so the master keeps the counts, as docs/reference/cluster.md advises.
-            joins = f"def on_starting(server):\n    server.cluster = Cluster.join([], listen={listen!r})\n"
-            (tmp_path / "gunicorn.conf.py").write_text(f"from ratelimit import Cluster\n{joins}")
+            hook = (manual.ROOT / "examples/cluster-shutdown/gunicorn_conf.py").read_text()
+            (tmp_path / "gunicorn.conf.py").write_text(hook.replace("127.0.0.1:7946", listen))
     else:
         address = request.getfixturevalue("redis").url if store == "redis" else (tmp_path / "limits").as_uri()
     limiter = f"ratelimit.shared('sliding {LIMIT}/day', name={request.node.name!r}, store={address!r})"
