@@ -42,7 +42,6 @@ WITH_CGO = {"CGO_ENABLED": "1", "CC": "cc"}
 # What the examples of the page need beside it.
 AROUND = """
 func createReport(w http.ResponseWriter, r *http.Request) {}
-func isValid(name, password string) bool { return false }
 """
 
 

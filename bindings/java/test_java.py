@@ -65,7 +65,7 @@ PROJECT = f"""
 """
 IMPORTS = [
     *["jakarta.servlet.*", "jakarta.servlet.http.*", "java.io.IOException", "java.nio.file.Path"],
-    *["java.text.Normalizer", "java.time.*", "java.util.*", "ratelimit.*", "ratelimit.web.*"],
+    *["java.time.*", "java.util.*", "ratelimit.*", "ratelimit.web.*"],
 ]
 
 
@@ -102,12 +102,11 @@ def maven(*arguments: str, cwd: Path = HERE) -> str:
 def programs(blocks: list[str]) -> dict[str, str]:
     """Returns each block with a `main`, and one program from the rest. Its web blocks are compiled but not run."""
     whole = {re.findall(r"class (\w+)", block)[0]: block for block in blocks if "void main(" in block}
-    servlets = [block for block in blocks if "extends HttpServlet" in block]
-    parts = [block for block in blocks if block not in [*whole.values(), *servlets]]
+    parts = [block for block in blocks if block not in whole.values()]
     body = "\n".join(block for block in parts if "context." not in block)
-    # RateLimitFilterTest and tests/logins run these in Tomcat.
+    # RateLimitFilterTest runs these in Tomcat.
     setup = "\n".join(block for block in parts if "context." in block)
-    web = "\n".join(["class Web {", *servlets, "void run(ServletContext context) {", setup, "} }"])
+    web = "\n".join(["class Web {", "void run(ServletContext context) {", setup, "} }"])
     imports = "\n".join(f"import {name};" for name in IMPORTS)
     main = f"class Examples {{ public static void main(String[] arguments) throws Exception {{\n{body}}} }}"
     return {**whole, "Examples": f"{imports}\n{main}\n{web}\n"}

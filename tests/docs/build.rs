@@ -5,7 +5,7 @@
 //!
 //! The examples that wait run a second time with a limit of 0, because a denial must not end their program.
 //!
-//! It also copies the login of the Rust page for the example `login_server`.
+//! It also copies examples/login/login.rs for the example `login_server`.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -55,8 +55,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         modules.push_str(&module(&format!("denial_{number}"), &block));
     }
     fs::write(Path::new(&env::var("OUT_DIR")?).join("pages.rs"), modules)?;
-    let page = fs::read_to_string(root.join("docs/languages/rust.md"))?;
-    let login = login_of(&page).ok_or("docs/languages/rust.md has no login that ends in `async fn is_valid`")?;
+    let example = root.join("examples/login/login.rs");
+    println!("cargo::rerun-if-changed={}", example.display());
+    let login = login_of(&fs::read_to_string(example)?).ok_or("login.rs does not end in `async fn is_valid`")?;
     fs::write(Path::new(&env::var("OUT_DIR")?).join("login.rs"), login)?;
     Ok(())
 }
@@ -74,9 +75,9 @@ fn example_of<'a>(page: &'a str, heading: &str) -> Option<&'a str> {
     Some(code)
 }
 
-/// Returns the page's login without its password check, and with a deadline that a busy machine does not reach.
-fn login_of(page: &str) -> Option<String> {
-    let (code, _) = example_of(page, "## Protect a login")?.split_once("async fn is_valid")?;
+/// Returns the example's login without its password check, and with a deadline that a busy machine does not reach.
+fn login_of(example: &str) -> Option<String> {
+    let (code, _) = example.split_once("async fn is_valid")?;
     Some(code.replace("Options::new()", "Options::new().deadline(std::time::Duration::from_secs(60))"))
 }
 

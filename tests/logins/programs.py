@@ -1,17 +1,19 @@
-"""Builds the servers from the pages and examples. Each function fills a directory, and returns a command.
+"""Builds the servers from the guide and the examples. Each function fills a directory, and returns a command.
 
-The code gets the test's Redis, a long deadline and the test's password check. Every other change is one that its page
-tells the reader to make. The files in servers/ only mount it.
+The code gets the test's Redis, a long deadline and the test's password check. Every other change is one that the guide
+or the example tells the reader to make. The files in servers/ only mount it.
 """
 
 import json
 import os
+import re
 import shlex
 import shutil
 import subprocess
 import sys
 from pathlib import Path
 
+import manual
 from deadlines import LONG_MS
 from frameworks import JARS
 from guides import block, changed, section
@@ -19,12 +21,14 @@ from tools import ROOT, TARGET
 
 HERE = Path(__file__).parent
 LIBRARY = TARGET / "prefix/lib"
-GUIDE, GO, JAVA = "login.md", "../languages/go.md", "../languages/java.md"
+GUIDE = "login.md"
 Command = list[str | Path]
 USER_IDS = {f"user{number}{domain}": number for number in range(40) for domain in ("", "@example.com")}
 """The accounts under the limit across addresses, with two names each."""
 NAME_IN_OUTAGE = "unreachable"
 """Under Auth.js with that limit, the lookup of this name fails as if the database were down."""
+PYTHON_REDIS = {'"redis://localhost:6379"': 'os.environ["REDIS_URL"]'}
+JS_REDIS = {'"redis://127.0.0.1:6379"': "process.env.REDIS_URL"}
 
 
 def inline(title: str, start: str) -> list[str]:
@@ -36,14 +40,26 @@ def example(path: str) -> str:
     return (ROOT / "examples" / path).read_text("utf-8")
 
 
+def in_comments(path: str, start: str) -> list[str]:
+    """Returns the pieces of code in an example's comments that begin so."""
+    return manual.Markdown(path, example(path)).inlines(start)
+
+
 def python_comparing(code: str) -> str:
     return "from compare import compare\n" + changed(code, {'password == "correct horse"': "compare(password)"})
 
 
 def python_guide(*titles: str) -> str:
     first = python_comparing(block(GUIDE, "Limit failed logins", "python"))
-    first = changed(first, {'"redis://localhost:6379"': 'os.environ["REDIS_URL"]'})
+    first = changed(first, PYTHON_REDIS)
     return "\n".join(["import os", first, *(block(GUIDE, title, "python") for title in titles)])
+
+
+def python_example(name: str) -> str:
+    """Returns an example of examples/login without its import from `attempts`, to follow the guide's code."""
+    code = example(f"login/{name}")
+    [line] = re.findall(r"^from attempts import .*\n", code, re.MULTILINE)
+    return changed(code, {line: ""})
 
 
 def python_server(directory: Path, name: str, modules: dict[str, str]) -> Command:
@@ -68,39 +84,27 @@ def asgi(directory: Path) -> Command:
         "not is_valid(": "not await asyncio.to_thread(is_valid, ",
         "attempt.cancel": "await attempt.acancel",
     }
-    [async_hold] = inline("Queue parallel logins", "async with")
-    in_async_queue = {"def is_valid_in_turn": "async def is_valid_in_turn", "with queue.hold": async_hold}
+    [async_hold] = in_comments("login/login_queue.py", "async with")
+    in_async_queue = {"def is_valid_in_turn": "async def is_valid_in_turn", "    with queue.hold": f"    {async_hold}"}
     async_route = changed(python_guide(), in_async_route | awaited)
-    async_queue = changed(block(GUIDE, "Queue parallel logins", "python"), in_async_queue | awaited)
+    async_queue = changed(python_example("login_queue.py"), in_async_queue | awaited)
     with_users = {"by_ip()": "by_ip(trusted_proxies=1)", '{"ada": 42}': repr(USER_IDS)}
     modules = {
         "plain": python_guide(),
         "escalation": python_comparing(example("escalating-lockout/escalation.py")),
-        "account_wide": changed(python_guide("Limit an account across addresses"), with_users),
+        "account_wide": changed(python_guide() + python_example("account_limit.py"), with_users),
         "in_async_route": "import asyncio\n" + async_route + async_queue,
-        "lockout": changed(python_guide("Queue parallel logins"), with_lockout),
+        "lockout": changed(python_guide() + python_example("login_queue.py"), with_lockout),
     }
-    middleware = python_guide("Limit a login that you cannot edit")
-    middleware = changed(middleware, {"auth_routes = APIRouter()": "from library import auth_routes"})
+    with_library = {"auth_routes = APIRouter()": "from library import auth_routes"}
+    middleware = changed(python_guide("Limit a login that you cannot edit"), with_library)
     modules["middleware"] = middleware
     for index, rule in enumerate(inline("Refund only successful logins", "refund_if=")):
         modules[f"refund{index}"] = changed(middleware, {'name="login"': f'name="login", {rule}'})
     modules["all_methods"] = changed(modules["refund0"], {', methods=["POST", "PUT"]': ""})
-    modules["two_limits"] = python_two_limits(modules["refund0"])
+    modules["attempts"] = "import os\n" + changed(example("login/attempts.py"), PYTHON_REDIS)
+    modules["two_limits"] = changed(example("login/router.py"), with_library | {'"/auth/login"': '"/auth/api"'})
     return python_server(directory, "asgi.py", modules)
-
-
-def python_two_limits(refunding: str) -> str:
-    """Restricts the limit with a refund to the login, and adds a limit for the router's other paths."""
-    route_path = block("../languages/python-web.md", "Skip requests by path", "python")
-    is_login = 'route_path(request) == "/auth/api"'
-    others = f'others = limits.limit("sliding 30/10m", name="auth", skip=lambda request: {is_login})'
-    replacements = {
-        'name="login"': f'name="login", skip=lambda request: not {is_login}',
-        "app.include_router": f"{others}\napp.include_router",
-        "attempts.fastapi()": "attempts.fastapi(), others.fastapi()",
-    }
-    return route_path + changed(refunding, replacements)
 
 
 def wsgi(directory: Path) -> Command:
@@ -129,8 +133,13 @@ def js_comparing(code: str) -> str:
 
 def js_guide(*titles: str, exports: str = "app") -> str:
     first = js_comparing(block(GUIDE, "Limit failed logins", "js"))
-    first = changed(first, {'"redis://127.0.0.1:6379"': "process.env.REDIS_URL", "app.listen(8000);": ""})
+    first = changed(first, JS_REDIS | {"app.listen(8000);": ""})
     return "\n".join([first, *(block(GUIDE, title, "js") for title in titles), f"export {{ {exports} }};"])
+
+
+def js_example(name: str, attempts: str = "attempts") -> str:
+    """Returns an example of examples/login, which imports the guide's functions from this module."""
+    return changed(example(f"login/{name}"), {'"./attempts.js"': f'"./{attempts}.mjs"'})
 
 
 def node_server(directory: Path, modules: dict[str, str]) -> Command:
@@ -146,16 +155,14 @@ def node_server(directory: Path, modules: dict[str, str]) -> Command:
 
 def express(directory: Path) -> Command:
     [lockout] = inline("Lock out", "lockoutMs:")
-    denial, invalid = inline("GraphQL and tRPC", "new TRPCError")
+    denial, invalid = in_comments("login/graphql.js", "new TRPCError")
     to_trpc = 'import { TRPCError } from "@trpc/server";\n'
     to_trpc += f"export const trpcDenial = () => {denial}, trpcInvalid = () => {invalid};"
-    with_queue = js_guide("Queue parallel logins", exports="app, isValidInTurn")
-    [call_in_nest] = inline("Nest", "beginLogin(")
-    account_wide = js_guide(
-        "Limit an account across addresses", exports="clientIp, findUserId, isValidForUser, lastAddresses"
-    )
-    with_users = {"byIp()": "byIp({ trustedProxies: 1 })", '[["ada", 42]]': json.dumps(list(USER_IDS.items()))}
-    authjs = changed(js_guide("Auth.js", exports="authorize"), {"byIp()": "byIp({ trustedProxies: 1 })"})
+    attempts = changed(js_comparing(example("login/attempts.js")), JS_REDIS)
+    with_lockout = {'name: "login-account"': f'name: "login-account", {lockout}'}
+    with_users = {'[["ada", 42]]': json.dumps(list(USER_IDS.items()))}
+    account_limit = js_example("account-limit.js", "behind-proxy")
+    authjs = js_example("authjs.js", "behind-proxy")
     moved_catch = {
         "const attempt = await beginLogin(clientIp(request), username).catch": (
             "const isRight = await isValidForUser(clientIp(request), username, password).catch"
@@ -166,31 +173,28 @@ def express(directory: Path) -> Command:
     }
     outage = 'Object.assign(new Error("no database"), { code: "ECONNREFUSED" })'
     failing_lookup = {"// Your password check's own lookup.": f'if (name === "{NAME_IN_OUTAGE}") throw {outage};'}
-    account_limit = changed(block(GUIDE, "Limit an account across addresses", "js"), failing_lookup)
     modules = {
-        "account-wide": changed(account_wide, with_users),
-        "for-nest": js_guide("Nest") + f"export const beginInNest = (request, username) => {call_in_nest};",
-        "plain": js_guide("Passport", "GraphQL and tRPC", exports="app, login, sendDenial") + to_trpc,
+        "attempts": attempts,
+        "behind-proxy": changed(attempts, {"byIp()": "byIp({ trustedProxies: 1 })"}),
+        "account-wide": changed(account_limit, with_users),
+        "failing-lookup": changed(account_limit, failing_lookup),
+        "for-nest": js_example("nest.js"),
+        "for-passport": js_example("passport.js"),
+        "for-graphql": js_example("graphql.js") + to_trpc,
+        "plain": js_guide(exports="app, sendDenial"),
         "express4": changed(js_guide(), {'from "express"': 'from "express4"'}),
-        "lockout": changed(with_queue, {'name: "login-account"': f'name: "login-account", {lockout}'}),
+        "lockout": changed(js_guide(exports="accountOf, app, beginLogin, isValid, storage"), with_lockout),
+        "queue": js_example("queue.js", "lockout"),
         "authjs": authjs,
-        "authjs-account-wide": changed(authjs, moved_catch) + account_limit,
+        "authjs-account-wide": 'import { isValidForUser } from "./failing-lookup.mjs";' + changed(authjs, moved_catch),
         "middleware": js_guide("Limit a login that you cannot edit", exports="app, attempts, authRoutes"),
     }
     for index, rule in enumerate(inline("Refund only successful logins", "refundIf:")):
         modules[f"refund{index}"] = changed(modules["middleware"], {'name: "login"': f'name: "login", {rule}'})
     modules["all-methods"] = changed(modules["refund0"], {', methods: ["POST"]': ""})
-    modules["two-limits"] = js_two_limits()
+    modules["two-limits"] = changed(js_example("router.js"), {r"^\/login": r"^\/api"})
     modules["two-limits4"] = changed(modules["two-limits"], {'from "express"': 'from "express4"'})
     return node_server(directory, modules)
-
-
-def js_two_limits() -> str:
-    """Puts the page's two limits in place of the last two lines of its example with one."""
-    title = "Limit a login that you cannot edit"
-    one_limit = "".join(block(GUIDE, title, "js").splitlines(keepends=True)[-2:])
-    two_limits = changed(block(GUIDE, "Refund only successful logins", "js"), {r"^\/login": r"^\/api"})
-    return changed(js_guide(title, exports="app, authRoutes"), {one_limit: two_limits})
 
 
 def fastify(directory: Path) -> Command:
@@ -203,8 +207,9 @@ def hono(directory: Path) -> Command:
 
 def go(directory: Path) -> Command:
     deadline = {"store, name)": f"store, name), ratelimit.Deadline({LONG_MS}e6)"}
-    login = changed(block(GO, "Protect a login", "go"), deadline)
-    (directory / "main.go").write_text((HERE / "servers/main.go").read_text("utf-8") + login, "utf-8")
+    login = changed(example("login/login.go"), deadline | {'password == "correct horse"': "compare(password)"})
+    (directory / "login.go").write_text(login, "utf-8")
+    shutil.copy(HERE / "servers/main.go", directory)
     module = f"module server\ngo 1.19\nrequire ratelimit v0.0.0\nreplace ratelimit => {ROOT}/bindings/go\n"
     (directory / "go.mod").write_text(module, "utf-8")
     environment = os.environ | {"PKG_CONFIG_PATH": f"{LIBRARY}/pkgconfig", "GOPROXY": "off", "GOTOOLCHAIN": "local"}
@@ -218,17 +223,16 @@ def java(directory: Path) -> Command:
         '.store("memory://"': f'.deadline(java.time.Duration.ofMillis({LONG_MS})).store(System.getenv("REDIS_URL")',
     }
     servlet = {
-        "public class": "class",  # It becomes a local class.
-        '"correct horse".equals(password)': "compare(password)",
+        '"correct horse".equals(password)': "Server.compare(password)",
         "ClientOptions.DEFAULT": "ClientOptions.behind(1)",
     }
-    blocks = {
-        "// The page's servlet.": changed(block(JAVA, "Protect a login", "java"), deployed | servlet),
-        "// The page's filter.": changed(block(JAVA, "Spring Security", "java"), deployed),
+    classes = {
+        directory / "LoginServlet.java": changed(example("login/LoginServlet.java"), deployed | servlet),
+        directory / "LoginFilter.java": changed(example("login/LoginFilter.java"), deployed),
     }
-    source = directory / "Server.java"
-    source.write_text(changed((HERE / "servers/Server.java").read_text("utf-8"), blocks), "utf-8")
-    sources: Command = ["-sourcepath", ROOT / "bindings/java/src/main/java", source]
+    for path, code in classes.items():
+        path.write_text(code, "utf-8")
+    sources: Command = ["-sourcepath", ROOT / "bindings/java/src/main/java", HERE / "servers/Server.java", *classes]
     quick = "-XX:TieredStopAtLevel=1"
     subprocess.run(["javac", f"-J{quick}", "-encoding", "UTF-8", "-cp", JARS, "-d", directory, *sources], check=True)
     return ["java", quick, f"-Djna.library.path={LIBRARY}", "-cp", f"{directory}:{JARS}", "Server", directory]

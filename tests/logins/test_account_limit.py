@@ -1,4 +1,4 @@
-"""The guide's limit on one account holds against many addresses, and lets the owner in."""
+"""The examples' limit on one account holds against many addresses, and lets the owner in."""
 
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor

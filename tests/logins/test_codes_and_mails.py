@@ -14,7 +14,7 @@ def limiter(start, store="memory://"):
     """Returns a limiter in the guide's group, with the policy string that begins so."""
     names = {}
     exec(changed(block(GUIDE, "Limit failed logins", "python"), {"redis://localhost:6379": store}), names)
-    [policy] = inline("Limit an account across addresses", start)
+    [policy] = inline("Limit one-time codes and reset mails", start)
     return names["limits"].shared(policy, name="per-user")
 
 

@@ -3,7 +3,7 @@
 import pytest
 from guides import block, changed
 from passwords import RIGHT, WRONG
-from programs import GUIDE, inline
+from programs import GUIDE, inline, python_example
 from ratelimit import RateLimited
 from ratelimit.testing import clear_limits
 from sqlalchemy import create_engine, text
@@ -34,10 +34,8 @@ def recover(engine):
 
 def guide(engine, *, with_query):
     """Runs the guide, with a password check in a transaction of the request's session."""
-    titles = ["Limit failed logins", "Queue parallel logins", "Limit an account across addresses"]
-    code = changed(
-        "\n".join(block(GUIDE, title, "python") for title in titles), {"redis://localhost:6379": "memory://"}
-    )
+    code = changed(block(GUIDE, "Limit failed logins", "python"), {"redis://localhost:6379": "memory://"})
+    code += python_example("login_queue.py") + python_example("account_limit.py")
     if with_query:
         [query] = inline(SECTION, "SELECT")
         probe = f"    with Session(engine) as own:\n        own.execute(text({query!r}))\n"

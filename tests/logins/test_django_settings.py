@@ -1,4 +1,4 @@
-"""Django's backend raises a configuration error wherever it could not limit a login. The guide's calls avoid it.
+"""Django's backend raises a configuration error wherever it could not limit a login. Its comment's calls avoid it.
 
 An error of the database does not count as a failed login.
 """
@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 from guides import changed
-from programs import inline
+from programs import in_comments
 from tools import ROOT
 
 PROGRAM = """
@@ -95,9 +95,10 @@ def test_other_backends_and_a_missing_request_or_name_are_errors(tmp_path):
     run(PROGRAM, tmp_path)
 
 
-def test_the_calls_of_the_guide_work_with_the_backend(tmp_path):
-    [login], [authenticate] = inline("Django", "login("), inline("Django", "authenticate(")
-    [force_login] = inline("Django", "client.force_login(")
+def test_the_calls_in_its_comment_work_with_the_backend(tmp_path):
+    backend = "django-lockout/lockout.py"
+    [login], [authenticate] = in_comments(backend, "login("), in_comments(backend, "authenticate(")
+    [force_login] = in_comments(backend, "client.force_login(")
     calls = {"CALL_LOGIN": login, "CALL_AUTHENTICATE": authenticate, "CALL_FORCE_LOGIN": force_login}
     run(PROJECT + changed(SIGN_UP, calls), tmp_path)
 

@@ -6,7 +6,7 @@ import pytest
 from guides import block
 from hooks import TWO_CALLS
 from passwords import RIGHT, WRONG
-from programs import JAVA, example
+from programs import example
 from users import DENIED, REJECTED, WELCOME, each_of
 
 every_hook = each_of(TWO_CALLS)
@@ -64,7 +64,7 @@ def test_a_name_in_full_width_letters_has_no_guesses_of_its_own(user):
     [
         block("login.md", "Limit failed logins", "python"),
         block("login.md", "Limit failed logins", "js"),
-        block(JAVA, "Protect a login", "java"),
+        example("login/LoginServlet.java"),
         *map(example, ["django-lockout/lockout.py", "flask/app.py", "python-login/login.py"]),
         *map(example, ["fastify/server.js", "hono/server.js", "escalating-lockout/escalation.py"]),
     ],

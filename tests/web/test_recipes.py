@@ -20,7 +20,6 @@ COPIES = [
         "bindings/java/src/test/java/ratelimit/web/RateLimitFilterTest.java",
     ),
     ("docs/languages/rust.md", "Web servers", "rust", "bindings/tower/tests/server/recipes.rs"),
-    ("docs/languages/go.md", "Coming from x/time/rate", "go", "bindings/go/migrating_test.go"),
 ]
 # A page, the heading of its migration table, and the file that runs the calls in its second column.
 MIGRATIONS = [

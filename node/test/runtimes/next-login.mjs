@@ -1,19 +1,17 @@
-// The login guide's server action in a form. It joins the application of web-next.test.mjs, because a build is slow.
+// The action of examples/login/next.js in a form. It joins the application of web-next.test.mjs, because a build is slow.
 import assert from "node:assert/strict";
-import { changed, readManual } from "../support/manual.mjs";
+import { changed, readExample } from "../support/manual.mjs";
 import { deadlineMs } from "../support/time.mjs";
 
-const GUIDE = "docs/guides/login.md";
 const [RIGHT, WRONG] = ["correct horse", "guess"];
 
 /** Returns the files of a login form at /form, behind one proxy. */
 export function loginFiles(redisUrl) {
-  const first = readManual(GUIDE, "Limit failed logins").block("function beginLogin");
-  const withoutExpress = first.slice(first.indexOf("import { RateLimited"), first.indexOf("const app ="));
-  const behindProxy = changed(withoutExpress, "byIp()", "byIp({ trustedProxies: 1 })");
+  const behindProxy = changed(readExample("login/attempts.js"), "byIp()", "byIp({ trustedProxies: 1 })");
   const functions = changed(behindProxy, '"redis://127.0.0.1:6379"', `"${redisUrl}", deadlineMs: ${deadlineMs}`);
   return {
-    "app/form/actions.js": readManual(GUIDE, "Next").block("use server") + functions,
+    "app/form/attempts.js": functions,
+    "app/form/actions.js": readExample("login/next.js"),
     "app/layout.js": "export default ({ children }) => <html><body>{children}</body></html>;",
     "app/form/page.js": `
       "use client";

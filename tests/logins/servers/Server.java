@@ -3,13 +3,9 @@ import jakarta.servlet.http.*;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.Socket;
-import java.text.Normalizer;
-import java.util.*;
 import org.apache.catalina.startup.Tomcat;
-import ratelimit.*;
-import ratelimit.web.*;
 
-/** Serves the logins of docs/languages/java.md, which programs.py inserts. The argument is a directory for Tomcat. */
+/** Serves the Java logins of examples/login. The argument is a directory for Tomcat. */
 public class Server {
     /** Asks the test's password check. */
     static boolean compare(String password) {
@@ -24,12 +20,10 @@ public class Server {
     static void setUp(ServletContext context) {
         // Tomcat's conf/web.xml sets this, but an embedded Tomcat does not read that file.
         context.setRequestCharacterEncoding("UTF-8");
-        // The page's servlet.
         context.addServlet("servlet", new LoginServlet()).addMapping("/servlet");
         context.addServlet("others", new HttpServlet() {}).addMapping("/");
 
-        RequestKey byIp = RequestKey.byIp(ClientOptions.DEFAULT);
-        // The page's filter.
+        LoginFilter.register(context);
         Filter security = Server::logIn;
         context.addFilter("security", security).addMappingForUrlPatterns(null, false, "/login/*");
     }

@@ -1,4 +1,4 @@
-//! Serves the login of docs/languages/rust.md, which the build script of tests/docs copies from the page.
+//! Serves examples/login/login.rs, which the build script of tests/docs copies.
 
 use axum::extract::{ConnectInfo, State};
 use axum::{Router, routing::post};

@@ -1,4 +1,4 @@
-// Serves the login of docs/languages/go.md, which programs.py appends to this file.
+// Serves examples/login/login.go, which programs.py copies beside this file.
 package main
 
 import (
@@ -9,12 +9,10 @@ import (
 	"net/http"
 	"os"
 	"ratelimit"
-	"strings"
-	"unicode/utf8"
 )
 
-// isValid asks the test's password check.
-func isValid(name, password string) bool {
+// compare asks the test's password check.
+func compare(password string) bool {
 	service, err := net.Dial("tcp", "127.0.0.1:"+os.Getenv("PASSWORDS_PORT"))
 	if err != nil {
 		log.Fatal(err)

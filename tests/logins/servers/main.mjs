@@ -8,13 +8,16 @@ import express from "express";
 import { buildSchema, graphql } from "graphql";
 import passport from "passport";
 import { RateLimited } from "ratelimit-rs";
-import { clientIp, findUserId, isValidForUser, lastAddresses } from "./account-wide.mjs";
+import { findUserId, isValidForUser, lastAddresses } from "./account-wide.mjs";
 import { authorize } from "./authjs.mjs";
 import { authorize as authorizeUser } from "./authjs-account-wide.mjs";
+import { clientIp } from "./behind-proxy.mjs";
 import { compare } from "./compare.mjs";
-import { isValidInTurn } from "./lockout.mjs";
+import { login, trpcDenial, trpcInvalid } from "./for-graphql.mjs";
+import "./for-passport.mjs";
 import { nest } from "./nest.mjs";
-import { login, sendDenial, trpcDenial, trpcInvalid } from "./plain.mjs";
+import { sendDenial } from "./plain.mjs";
+import { isValidInTurn } from "./queue.mjs";
 
 const app = express();
 

@@ -1,15 +1,13 @@
-// A Nest controller with the guide's call. Node.js has no syntax for decorators, so they are applied as functions.
+// A Nest controller with the example's function. Node.js has no syntax for decorators, so they are applied as functions.
 import "reflect-metadata";
 import { Controller, Module, Post, Req, UnauthorizedException } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
-import { compare } from "./compare.mjs";
-import { beginInNest } from "./for-nest.mjs";
+import { isValidInNest } from "./for-nest.mjs";
 
 class Logins {
   async logIn(request) {
-    const attempt = await beginInNest(request, request.body.username);
-    if (!(await compare(request.body.password))) throw new UnauthorizedException();
-    await attempt.cancel();
+    const { username, password } = request.body;
+    if (!(await isValidInNest(request, username, password))) throw new UnauthorizedException();
     return "welcome";
   }
 }
