@@ -94,9 +94,9 @@ class Projects(unittest.TestCase):
         subprocess.run([self.build(program)], check=True)
 
     def test_actix_web_denies_the_sixth_request(self) -> None:
-        section = manual.page("docs/guides/migrating-rust.md").section("Coming from actix-governor")
-        self.add(section.blocks("sh")[0])
-        command = [str(self.build(section.blocks("rust,ignore")[0])), "127.0.0.1:0"]
+        example = (ROOT / "examples/migrating/actix.rs").read_text()
+        self.add("\n".join(re.findall(r"^//! (cargo add .*)", example, re.MULTILINE)))
+        command = [str(self.build(example)), "127.0.0.1:0"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
             try:
                 assert server.stdout is not None

@@ -15,7 +15,9 @@ export const sectionFor = (library) => readManual("docs/guides/migrating-javascr
 
 /** Runs a library's example of a stage, with each key of `edits` replaced by its value. Returns the value of `name`. */
 export function runExample(library, stage, edits, name) {
-  return runSection(sectionFor(library), stage, edits, name);
+  const section =
+    stage === "before" ? readManual("tests/peers/before.md", `Coming from ${library}`) : sectionFor(library);
+  return runSection(section, stage, edits, name);
 }
 
 /** Does the same for a section of any page. */

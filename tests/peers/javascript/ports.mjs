@@ -1,8 +1,9 @@
 // Applications that are ported as the migration guide says. Each starts as the guide's own example, and gets a short
 // and a long limit on `/port`. After a burst and a pause, the port must serve a client whom the peer serves.
 import { NestFactory } from "@nestjs/core";
+import { readManual } from "../../../node/test/support/manual.mjs";
 import { pause } from "./compare.mjs";
-import { runExample, sectionFor } from "./guide.mjs";
+import { runExample } from "./guide.mjs";
 import { sendTo } from "./server.mjs";
 
 /** More requests than the long limit of 50 an hour allows. The short one allows 5 a minute. */
@@ -11,7 +12,8 @@ const EXPRESS = "express-rate-limit";
 const FASTIFY = "the Fastify plugin";
 const NEST = "the Nest throttler";
 
-const countsDenials = (library) => sectionFor(library).codeInRow("counting requests that a later limit denies");
+const [INTRODUCTION] = readManual("docs/guides/migrating-javascript.md").sections();
+const COUNTS_DENIALS = INTRODUCTION.inline("rollBack");
 const messageWith = (token) => ({ method: "GET", url: "/port", headers: { token } });
 
 /** Gives the site's limit more options, and adds the route. Its middleware can call `identify`. */
@@ -59,7 +61,7 @@ function throttlers(shortOptions = "", longOptions = "") {
 
 function policies(options = "") {
   const limit = '"sliding 5/minute; sliding 50/hour"';
-  return nest("after", { '"sliding 10/minute", {': `${limit}, { ${countsDenials(NEST)}, ${options}` });
+  return nest("after", { '"sliding 10/minute", {': `${limit}, { ${COUNTS_DENIALS}, ${options}` });
 }
 
 /** For blocks of a minute and of an hour, the guide chooses the shortest. */
@@ -73,8 +75,8 @@ export const PORTS = {
       after: () =>
         express(
           "after",
-          newSite("sliding 5/minute", countsDenials(EXPRESS)),
-          `rateLimit({ limit: "sliding 50/hour", ${countsDenials(EXPRESS)} })`,
+          newSite("sliding 5/minute", COUNTS_DENIALS),
+          `rateLimit({ limit: "sliding 50/hour", ${COUNTS_DENIALS} })`,
         ),
     },
     {
@@ -89,7 +91,7 @@ export const PORTS = {
         express(
           "after",
           newSite("sliding 50/hour", "skipFailedRequests: true"),
-          `rateLimit({ limit: "sliding 5/minute", ${countsDenials(EXPRESS)} })`,
+          `rateLimit({ limit: "sliding 5/minute", ${COUNTS_DENIALS} })`,
         ),
     },
     {
@@ -100,7 +102,7 @@ export const PORTS = {
       after: () =>
         express(
           "after",
-          newSite("sliding 50/hour", countsDenials(EXPRESS)),
+          newSite("sliding 50/hour", COUNTS_DENIALS),
           `identify, rateLimit({ limit: "sliding 5/minute", ${BY_USER} })`,
         ),
     },
@@ -109,7 +111,7 @@ export const PORTS = {
     {
       name: "a short limit that replaces a long one",
       before: () => fastify("before", { 'max: 100, timeWindow: "1 minute"': 'max: 50, timeWindow: "1 hour"' }),
-      after: () => fastify("after", { '"sliding 100/minute"': `"sliding 50/hour", ${countsDenials(FASTIFY)}` }),
+      after: () => fastify("after", { '"sliding 100/minute"': `"sliding 50/hour", ${COUNTS_DENIALS}` }),
     },
   ],
   "@nestjs/throttler": [

@@ -18,6 +18,7 @@ sys.path.append(str(Path(__file__).resolve().parents[3] / "scripts"))
 import manual
 
 GUIDE = manual.page("docs/guides/migrating-python.md")
+BEFORE = manual.page("tests/peers/before.md")
 SHORT, LONG = "5/minute", "50/hour"
 BURST = 60
 """More requests than `LONG` allows."""
@@ -41,8 +42,9 @@ class Port(NamedTuple):
 
 
 def run_example(library: str, fence: str, edits: dict[str, str] | None = None) -> dict[str, Any]:
-    """Runs the first block with this fence in the library's section, and returns the names that it defines."""
-    code = GUIDE.section(f"Coming from {library}").blocks(fence)[0]
+    """Runs a library's example from before its migration (`py`) or after it (`python`), and returns its names."""
+    page = BEFORE if fence == "py" else GUIDE
+    code = page.section(f"Coming from {library}").blocks(fence)[0]
     for old, new in (edits or {}).items():
         if old not in code:
             raise LookupError(f"the example for {library} has no {old!r}")

@@ -1,5 +1,5 @@
 // The examples of docs/guides/migrating-javascript.md limit as the page says, before the migration and after it.
-// A `javascript` block uses the other library, and a `js` or `ts` block uses ours. Each runs on its own.
+// The programs with the other libraries are in tests/peers/before.md. Each block runs on its own.
 import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -29,6 +29,7 @@ after(() => rmSync(directory, { recursive: true, force: true }));
 const guide = readManual("docs/guides/migrating-javascript.md");
 const [, ...sections] = guide.sections();
 const untested = new Set(sections.map(({ heading }) => heading));
+const PAGES = { before: readManual("tests/peers/before.md"), after: guide };
 const LANGUAGES = { before: ["javascript"], after: ["js", "ts"] };
 
 /** Makes periods long, so that no window or deadline ends in a test. Timers cannot exceed 24 days. */
@@ -57,7 +58,7 @@ function section(title, stages, check) {
   untested.delete(title);
   for (const stage of stages) {
     test(`${title}: ${stage}`, async (context) => {
-      const [code] = guide.section(title).blocks(LANGUAGES[stage]);
+      const [code] = PAGES[stage].section(title).blocks(LANGUAGES[stage]);
       await check((name, edit = (same) => same) => run(edit(code), name), context);
       expectWarnings();
     });
@@ -141,7 +142,7 @@ test("Fastify: only onDenied gives a denial its old members", async () => {
     return ["statusCode", "error", "message"].map((name) => denial.json()[name]);
   }
   assert.deepEqual(await oldMembers({}), [undefined, undefined, undefined]);
-  const onDenied = guide.section("What changes after the Fastify plugin").inline("onDenied:");
+  const onDenied = guide.section("Coming from the Fastify plugin").codeInRow("the default body");
   assert.deepEqual(await oldMembers(await options(onDenied)), [429, "Too Many Requests", "slow down"]);
 });
 
@@ -255,15 +256,17 @@ test("the table for p-queue", async () => {
 
 section("Coming from limiter", ONLY_AFTER, assertTenSearchesEach);
 
-section("Pass the numbers in each call", ONLY_AFTER, async (load) => {
-  const hit = await load("hit");
+const numbersPerCall = readManual("docs/guides/migrating.md", "Numbers per call").block();
+
+test("numbers per call", async () => {
+  const hit = await run(numbersPerCall, "hit");
   for (const isAllowed of [true, true, false]) assert.equal(await hit("search", "ada", 2, 366 * 86_400), isAllowed);
+  expectWarnings();
 });
 
 test("an action has a name for each of its policies", async () => {
-  const [code] = guide.section("Pass the numbers in each call").blocks(["js"]);
   const recorder = "const names = []; const shared = (_, { name }) => ({ check: () => names.push(name) });";
-  const [hit, names] = await run(code.replace(/^import .*/, recorder), "[hit, names]");
+  const [hit, names] = await run(numbersPerCall.replace(/^import .*/, recorder), "[hit, names]");
   await hit("search", "ada", 2, 60);
   await hit("search", "ada", 2, 3600);
   await hit("search", "ada", 9, 3600);

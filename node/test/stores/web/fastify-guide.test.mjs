@@ -21,10 +21,12 @@ const failures = readManual("docs/guides/migrating.md", "When the store fails");
 const whenFailing = failures.codeInRow("@fastify/rate-limit");
 const whenSkipping = failures.codeInRow("skipOnError: true");
 assert.equal(readManual("docs/guides/migrating.md").inline("count_preflight"), "count_preflight");
+const [introduction] = readManual("docs/guides/migrating-javascript.md").sections();
 const commonRows = [
   { theirs: "`skipOnError: false`", ours: `\`onStoreError: ${whenFailing}\`` },
   { theirs: "`skipOnError: true`", ours: `\`onStoreError: ${whenSkipping}\`` },
   { theirs: "counting CORS preflights", ours: "`countPreflight: true`" },
+  { theirs: "counting requests that a later limit denies", ours: `\`${introduction.inline("rollBack")}\`` },
 ];
 // packaging/pages.test.mjs compiles the types.
 const ownRows = rows.filter(({ theirs }) => !theirs.startsWith("the types") && theirs !== "`skipOnError`");
@@ -141,6 +143,11 @@ row("skipOnError: true", async ({ start, isOurs }) => {
 row("errorResponseBuilder", async ({ start }) => {
   const [, , denial] = await responses(await start());
   assert.deepEqual([denial.statusCode, denial.json()], [429, { statusCode: 429 }]);
+});
+
+row("default body", async ({ start }) => {
+  const [, , denial] = await responses(await start());
+  assert.deepEqual(Object.keys(denial.json()), ["statusCode", "error", "message"]);
 });
 
 row("error handler", async ({ start }) => {

@@ -1,6 +1,6 @@
 """The examples of docs/guides/migrating-python.md limit as the page says, before the migration and after it.
 
-A `py` block uses the other library, and a `python` block uses ours. Each runs on its own, as a reader would copy it.
+The programs with the other libraries are the `py` blocks of tests/peers/before.md. Each section runs on its own.
 """
 
 import asyncio
@@ -27,7 +27,9 @@ from ratelimit.web import RateLimit
 
 PAGE = manual.page("docs/guides/migrating-python.md")
 COMMON = manual.page("docs/guides/migrating.md")
+NINJA = (manual.ROOT / "examples/migrating/ninja_throttles.py").read_text()
 BEFORE, AFTER = "py", "python"
+PAGES = {BEFORE: manual.page("tests/peers/before.md"), AFTER: PAGE}
 # Other tests run the same page, and memory:// shares counters by name.
 OWN_COUNTERS = {"prefix": "migrating"}
 before_and_after = pytest.mark.parametrize("fence", [BEFORE, AFTER], ids=["before", "after"])
@@ -35,7 +37,7 @@ before_and_after = pytest.mark.parametrize("fence", [BEFORE, AFTER], ids=["befor
 
 def run(title: str, fence: str = AFTER) -> dict[str, Any]:
     """Returns the names that a section's blocks define. Their minutes become days, so that no window ends in a test."""
-    code = PAGE.section(title).program(fence)
+    code = PAGES[fence].section(title).program(fence)
     names = {"__name__": "page"}
     exec(code.replace('/minute"', '/day"').replace('/m"', '/d"'), names)
     return names
@@ -138,13 +140,12 @@ def test_a_rate_and_a_cache_key_of_rest_framework() -> None:
     ],
 )
 def test_the_throttles_of_ninja(fence: str, url: str, has_token: bool, expected: list[int]) -> None:
-    names = vars(throttling) | run("Coming from REST framework or Django Ninja throttles")
-    section = PAGE.section("Port the throttles of Ninja")
-    rows = [(old.strip("`"), new.strip("`")) for old, new in section.rows() if "RateThrottle(" in old]
-    guests, auth = (eval(old if fence == BEFORE else new, names) for old, new in rows)
-    key = section.inline("str(request.user")
-    by_user = type("ByUser", (names["Throttle"],), {"key": eval(f"lambda _, request: {key}", names)})
-    user = throttling.UserRateThrottle("3/h") if fence == BEFORE else by_user("sliding 3/h", "user")
+    if fence == BEFORE:
+        guests, auth, user = (eval(old, vars(throttling)) for old in re.findall(r"(?m)^# (\w+RateThrottle.*)", NINJA))
+    else:
+        names: dict[str, Any] = {"__name__": "example"}
+        exec(NINJA, names)
+        guests, auth, user = names["guests"], names["authenticated"], names["users"]
 
     def item(request: Any, number: int) -> int:
         return number
@@ -199,12 +200,13 @@ def test_the_older_ratelimit() -> None:
 
 
 def test_numbers_in_each_call() -> None:
-    hit = run("Pass the numbers in each call")["hit"]
-    assert [hit("search", "ada", 2, 3600) for _ in range(3)] == [True, True, False]
+    names: dict[str, Any] = {}
+    exec(COMMON.section("Numbers per call").program(AFTER), names)
+    assert [names["hit"]("search", "ada", 2, 3600) for _ in range(3)] == [True, True, False]
 
 
 def test_an_action_with_several_policies_causes_no_warning_after_a_restart(redis: Redis) -> None:
-    code = PAGE.section("Pass the numbers in each call").program(AFTER).replace("memory://", redis.url)
+    code = COMMON.section("Numbers per call").program(AFTER).replace("memory://", redis.url)
     assert redis.url in code
     action = uuid.uuid4().hex
     calls = "".join(f"assert hit({action!r}, 'ada', {numbers})\n" for numbers in ("2, 60", "2, 3600", "9, 3600"))

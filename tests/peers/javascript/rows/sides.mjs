@@ -13,7 +13,7 @@ export function allows(policy, options) {
   return () => limiter.allow(key);
 }
 
-/** Treats every rejection as a denial, as the page's example of rate-limiter-flexible does. */
+/** Treats every rejection as a denial, as before.md's example of rate-limiter-flexible does. */
 export const consumes = (limiter) => () =>
   limiter.consume(key).then(
     () => true,
