@@ -1,16 +1,18 @@
-// The manual's advice for a wrapped handler's second argument, with the types of Deno and SvelteKit.
+// The types of a wrapped handler's second argument in Deno and SvelteKit, and of the examples that need these packages.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { changed, readManual } from "../support/manual.mjs";
+import { changed, readExample, readManual } from "../support/manual.mjs";
 import { project } from "../support/project.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 // Deno checks no file inside node_modules.
 const { folder: cwd } = await project({});
-for (const name of ["@sveltejs", "svelte"]) symlinkSync(join(modules, name), join(cwd, "node_modules", name));
+for (const name of ["@sveltejs", "svelte", "@types", "h3", "nitropack", "http-proxy-middleware", "socket.io", "ws"]) {
+  symlinkSync(join(modules, name), join(cwd, "node_modules", name));
+}
 
 /** Checks the types of a program with a command, and returns what that has printed if it fails. */
 function errorsOf(program, command, ...flags) {
@@ -30,16 +32,24 @@ test("a router in Deno can pass the second argument only to a handler that decla
   assert.match(errorsOf(changed(program, ", _info: unknown", ""), ...deno), /TS2554/);
 });
 
-test("the SvelteKit recipe compiles with the advised types", () => {
-  const section = readManual("docs/languages/javascript-frameworks.md", "SvelteKit");
-  let program = `import type { Handle, RequestEvent } from "@sveltejs/kit";\n${section.block()}`;
-  program = changed(program, 'import { building } from "$app/environment";', "declare const building: boolean;");
-  program = changed(program, "const handle", "const handle: Handle");
-  program = changed(program, "rateLimit(", changed(section.inline("rateLimit<"), "…)", ""));
-  program = changed(program, "limited(() => resolve(event))", section.inline("limited(("));
+function typeErrorsOf(program) {
   const tools = join(import.meta.dirname, "../node_modules");
   const flags = "--noEmit --strict --skipLibCheck --module nodenext --target es2022 --types node --ignoreConfig";
   const tsc = [join(tools, "typescript/bin/tsc"), "--typeRoots", join(tools, "@types"), ...flags.split(" ")];
-  assert.equal(errorsOf(program, process.execPath, ...tsc), undefined);
-  assert.match(errorsOf(changed(program, "_, event: RequestEvent", ""), process.execPath, ...tsc), /TS2554/);
+  return errorsOf(program, process.execPath, ...tsc);
+}
+
+test("the SvelteKit example compiles only if its handler declares the second argument", () => {
+  const example = readExample("sveltekit/hooks.server.ts");
+  const program = changed(example, 'import { building } from "$app/environment";', "declare const building: boolean;");
+  assert.equal(typeErrorsOf(program), undefined);
+  assert.match(typeErrorsOf(changed(program, "_, event: RequestEvent", "")), /TS2554/);
+});
+
+test("the Nitro example compiles", () => {
+  assert.equal(typeErrorsOf(`import "nitropack/types";\n${readExample("nitro/ratelimit.ts")}`), undefined);
+});
+
+test("the example for WebSocket handshakes compiles", () => {
+  assert.equal(typeErrorsOf(readExample("websockets/handshakes.ts")), undefined);
 });

@@ -1,4 +1,4 @@
-// Builds the recipes of javascript-frameworks.md with SvelteKit and Nitro, and runs the output away from its project.
+// Builds the examples for SvelteKit and Nitro, and runs the output away from its project.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { pagesOf } from "../support/pages.mjs";
+import { readExample } from "../support/manual.mjs";
 import { freePort } from "../support/ports.mjs";
 import { project } from "../support/project.mjs";
 import { startRedis } from "../support/redis.mjs";
@@ -17,11 +17,10 @@ import { addLongDeadlines } from "../support/time.mjs";
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));
 
-const [page, ...others] = pagesOf("framework");
-
 const APPLICATIONS = {
   SvelteKit: {
     packages: ["@sveltejs/adapter-node", "@sveltejs/kit", "@sveltejs/vite-plugin-svelte", "svelte", "vite"],
+    example: "sveltekit/hooks.server.ts",
     bin: "vite",
     output: "build",
     main: "build",
@@ -36,6 +35,7 @@ const APPLICATIONS = {
   },
   Nitro: {
     packages: ["h3", "nitropack"],
+    example: "nitro/ratelimit.ts",
     bin: "nitro",
     output: ".output",
     main: ".output/server/index.mjs",
@@ -48,14 +48,15 @@ const APPLICATIONS = {
   },
 };
 
-/** Builds an application with the files and the build script of its section, and returns its directory. */
-async function build(name, { packages, bin, files }) {
-  const section = page.section(name);
-  const recipes = section.blocks().map((block) => [/^\/\/ (\S+)\n/.exec(block)[1], addLongDeadlines(block).replace("/minute", "/366d")]);
-  const manifest = section.hasBlocks(["json"]) ? section.blocks(["json"])[0] : `{ "scripts": { "build": "${bin} build" } }`;
-  const { folder, npm } = await project({}, undefined, { type: "module", ...JSON.parse(manifest) });
+/** Builds an application with its example, as the example's comments say, and returns its directory. */
+async function build({ packages, example, bin, files }) {
+  const source = readExample(example);
+  const [, path] = /Save it as (\S+)\. /.exec(source);
+  const [, script = `${bin} build`] = /build script `(.*?)`/.exec(source) ?? [];
+  const recipe = addLongDeadlines(source).replace("/minute", "/366d");
+  const { folder, npm } = await project({}, undefined, { type: "module", scripts: { build: script } });
   const inProject = (file) => (mkdirSync(dirname(join(folder, file)), { recursive: true }), join(folder, file));
-  for (const [file, text] of [...Object.entries(files), ...recipes]) writeFileSync(inProject(file), text);
+  for (const [file, text] of Object.entries({ ...files, [path]: recipe })) writeFileSync(inProject(file), text);
   for (const each of [...packages, `.bin/${bin}`]) symlinkSync(join(import.meta.dirname, "node_modules", each), inProject(`node_modules/${each}`));
   await npm("run", "build");
   return folder;
@@ -78,15 +79,10 @@ async function request({ port }, localAddress, headers = {}) {
   return { status: response.statusCode, headers: response.headers, body: (await response.toArray()).join("") };
 }
 
-test("every recipe has an application", () => {
-  const withCode = page.sections().filter((section) => section.hasBlocks()).map(({ heading }) => heading);
-  assert.deepEqual([withCode, others], [Object.keys(APPLICATIONS), []]);
-});
-
 for (const [index, [name, application]] of Object.entries(APPLICATIONS).entries()) {
   test(`two servers of a ${name} build share a limit in Redis, without the project's packages`, async (context) => {
     const { output, main } = application;
-    const [folder, deployed] = [await build(name, application), mkdtempSync(join(tmpdir(), "ratelimit-deployed-"))];
+    const [folder, deployed] = [await build(application), mkdtempSync(join(tmpdir(), "ratelimit-deployed-"))];
     context.after(() => rmSync(deployed, { recursive: true }));
     cpSync(join(folder, output), join(deployed, output), { recursive: true, verbatimSymlinks: true });
     rmSync(folder, { recursive: true });
@@ -104,7 +100,7 @@ for (const [index, [name, application]] of Object.entries(APPLICATIONS).entries(
       assert.equal(server.errors(), "");
     }
     if (name !== "SvelteKit") return;
-    const variables = page.section(name).inlines().filter((code) => /^[A-Z_]+=/.test(code)).map((code) => code.split("="));
+    const variables = [...readExample(application.example).matchAll(/`([A-Z_]+)=(.*?)`/g)].map((match) => match.slice(1));
     const proxied = await serve(context, deployed, main, Object.fromEntries(variables));
     const forwarded = async (list) => (await request(proxied, client, { "x-forwarded-for": list })).status;
     assert.deepEqual([await forwarded(`${other}, ${client}`), await forwarded(`${client}, ${other}`)], [429, 200]);
@@ -114,6 +110,6 @@ for (const [index, [name, application]] of Object.entries(APPLICATIONS).entries(
 test("a serverless Nitro build, whose requests would all be skipped, does not start", async () => {
   const { files } = APPLICATIONS.Nitro;
   const config = 'export default { srcDir: "server", compatibilityDate: "2025-07-15", preset: "aws-lambda" };';
-  const folder = await build("Nitro", { ...APPLICATIONS.Nitro, files: { ...files, "nitro.config.js": config } });
+  const folder = await build({ ...APPLICATIONS.Nitro, files: { ...files, "nitro.config.js": config } });
   await assert.rejects(import(pathToFileURL(join(folder, APPLICATIONS.Nitro.main))), /needs the preset node-server/);
 });

@@ -28,13 +28,12 @@ function kindOf(name, code) {
   // Its blocks continue the quick start, and so import nothing.
   if (name === "docs/guides/proxies.md") return "web";
   if (code.includes('"cloudflare:workers"')) return "worker";
-  if (/"\$app\/|"h3"/.test(code)) return "framework";
   return /"ratelimit-rs\/(?!wasm|concurrency|prometheus|opentelemetry)/.test(code) ? "web" : "plain";
 }
 
 /**
- * Returns the pages of a kind: `plain` needs no framework, `web` has middleware, `framework` needs a
- * build with SvelteKit or Nitro, `worker` needs workerd, and `migration` needs other rate limiters.
+ * Returns the pages of a kind: `plain` needs no framework, `web` has middleware, `worker` needs workerd,
+ * and `migration` needs other rate limiters.
  */
 export function pagesOf(kind) {
   return execFileSync("git", git, { cwd: root, encoding: "utf8" })

@@ -9,7 +9,7 @@ import { until } from "../../support/programs.mjs";
 import { seen, served } from "../../support/servers.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
 import { configured, paste, recipeOf } from "./pasted-recipes.mjs";
-import { codeOf, serve, WEB, withCommon } from "./recipes.mjs";
+import { codeOf, serve } from "./recipes.mjs";
 
 /** Sends a request, and returns its connection. */
 function send(port, method, path) {
@@ -29,11 +29,11 @@ test("a stream whose client left before the handler does not keep its place", as
       }));
       steps.emit("waiting");
     }\n`;
-  let code = codeOf(readManual(WEB, "Concurrency limits"));
+  let code = codeOf(readManual("docs/guides/concurrency.md", "Limit requests and streams"));
   code = changed(code, "(request, response) =>", "waitForDisconnect, (request, response) =>");
   // If this test fails, the timer must not keep the process alive.
   code = changed(code, "1000)", "1000).unref()");
-  const { port, streams, steps } = await serve(context, withCommon(slowStep + code), "app, streams, steps");
+  const { port, streams, steps } = await serve(context, slowStep + code, "app, streams, steps");
   seen.peer = "192.0.2.77";
 
   const client = send(port, "GET", "/events");

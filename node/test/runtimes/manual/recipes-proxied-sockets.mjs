@@ -1,24 +1,21 @@
-// Checks that the page's handshake for http-proxy-middleware enforces the recipe "Ban a client", and survives failures.
+// Checks that the example's handshake for http-proxy-middleware enforces the recipe "Ban a client", and survives failures.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { WebSocketServer } from "ws";
-import { changed, readManual } from "../../support/manual.mjs";
-import { WEB } from "./recipes.mjs";
-import { BANNED, beginHandshake, connect, OPENED, OTHER, start, TITLE } from "./recipes-websockets.mjs";
+import { changed } from "../../support/manual.mjs";
+import { BANNED, beginHandshake, CALL, connect, OPENED, OTHER, start } from "./recipes-websockets.mjs";
 
-/** Serves the block for `ws`, with the proxy's listener in place of its `WebSocketServer`. */
 async function startProxy(context) {
   const target = new WebSocketServer({ port: 0, host: "127.0.0.1" });
   context.after(() => target.close());
   await once(target, "listening");
-  const section = readManual(WEB, TITLE);
   const program = [
     'import { createProxyMiddleware } from "http-proxy-middleware";',
     `const proxy = createProxyMiddleware({ target: "http://127.0.0.1:${target.address().port}" });`,
     "app.use(proxy);",
-    changed(section.block("WebSocketServer"), /.*WebSocketServer.*/g, ""),
-    section.block("proxy.upgrade"),
+    "const proxied = (server, check) => proxyWebSockets(server, check, proxy);",
+    changed(CALL, "openWebSockets", "proxied"),
   ];
   return start(context, "express", program.join("\n"), "proxy");
 }

@@ -1,21 +1,18 @@
-// Checks that the page's handshake for Socket.IO enforces the recipe "Ban a client", and survives failures.
+// Checks that the example's handshake for Socket.IO enforces the recipe "Ban a client", and survives failures.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changed, readManual } from "../../support/manual.mjs";
+import { changed } from "../../support/manual.mjs";
 import { ask } from "../../support/servers.mjs";
-import { from, WEB } from "./recipes.mjs";
-import { BANNED, beginHandshake, connect, OPENED, OTHER, start, TITLE } from "./recipes-websockets.mjs";
+import { from } from "./recipes.mjs";
+import { BANNED, beginHandshake, CALL, connect, OPENED, OTHER, start } from "./recipes-websockets.mjs";
 
 const SOCKET_IO_UPGRADE = "/socket.io/?EIO=4&transport=websocket";
 const SOCKET_IO_POLLING = "/socket.io/?EIO=4&transport=polling";
 const ACCEPTED = [OPENED, 200];
 const REJECTED = [400, 403];
 
-/** Serves the block for `ws`, with Socket.IO in place of its `WebSocketServer`. */
 async function startSocketIo(context, framework) {
-  const section = readManual(WEB, TITLE);
-  const withoutWs = changed(section.block("WebSocketServer"), /.*WebSocketServer.*/g, "");
-  const app = await start(context, framework, withoutWs + section.block("socket.io"), "io");
+  const app = await start(context, framework, changed(CALL, "sockets = openWebSockets", "io = openSocketIo"), "io");
   context.after(() => app.io.close());
   return app;
 }

@@ -1,4 +1,4 @@
-"""The examples of docs/languages/python-web.md do what the page says."""
+"""The examples of docs/languages/python-web.md and docs/rare/web.md do what the pages say."""
 
 import importlib
 import re
@@ -11,6 +11,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import flask
+import manual
 import pytest
 from conftest import Redis
 from django.http import HttpResponse
@@ -24,11 +25,11 @@ from recipe_site import site as site
 from rest_framework.authentication import BaseAuthentication
 from rest_framework.generics import ListAPIView
 from rest_framework.views import APIView
-from test_recipes import WEB, Page
+from test_recipes import RARE, WEB, Page
 
 import ratelimit
 from ratelimit.testing import route_limits, use_clock
-from ratelimit.web import RateLimit
+from ratelimit.web import Limits, RateLimit
 
 
 @pytest.fixture
@@ -164,7 +165,8 @@ def test_an_exception_handler_of_fastapi(page: Page) -> None:
 
 
 def test_a_concurrency_limit(site: Site) -> None:
-    site.page["downloads"] = site.page.inline("limits.limit(limits.concurrency")
+    created = manual.page("docs/guides/concurrency.md").inline("limits.concurrency(")
+    site.page["downloads"] = eval(f'limits.limit({created}, name="streams")', site.page)
     app, jobs = site.serve("downloads"), site.page["downloads"].limiter
     # These places stand for requests in flight.
     with jobs.hold("192.0.2.1"):
@@ -173,9 +175,19 @@ def test_a_concurrency_limit(site: Site) -> None:
             assert [call(app, peer=peer).status for peer in ("192.0.2.1", "192.0.2.2")] == [429, 200]
 
 
-def test_a_view_of_a_flask_extension(page: Page) -> None:
-    assert [passed(page["web"], "/login", method, 31) for method in ("POST", "GET")] == [30, 31]
-    assert page["logins"] in route_limits(page["web"])["POST /login"]
+def test_a_view_of_a_flask_extension(redis: Redis) -> None:
+    block = manual.page(f"docs/{RARE}").section("Limit a view of a Flask extension").block("python")
+    prefix = uuid.uuid4().hex
+    workers = [flask.Flask("shop"), flask.Flask("shop")]
+    for app in workers:
+        # Stands in for the extension's init_app.
+        app.add_url_rule("/login", "security.login", lambda: "form", methods=["GET", "POST"])
+        names: dict[str, Any] = {"limits": Limits(store=redis.url, prefix=prefix)}
+        exec(block, names)
+        names["limit_logins"](app)
+        assert [limit.name for limit in route_limits(app)["POST /login"]] == ["login"]
+    assert [passed(app, "/login", "POST", 31) for app in workers] == [30, 0]
+    assert passed(workers[0], "/login", "GET", 31) == 31
 
 
 def test_the_limits_that_the_listing_misses_still_apply() -> None:

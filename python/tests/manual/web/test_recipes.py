@@ -20,6 +20,7 @@ from django.core.management import call_command
 from django.http import HttpResponse
 from django.test import Client
 from django.urls import path
+from django.views import View
 from fastapi import Depends, FastAPI, Request, Response
 from flask import Blueprint, Flask
 from interfaces import INTERFACES, call, django_site, passed, warns
@@ -38,6 +39,7 @@ from ratelimit.web.fastapi import rate_limited
 FORWARDED = "x-forwarded-for"
 QUICK_START = "quickstart/python.md"
 WEB = "languages/python-web.md"
+RARE = "rare/web.md"
 LOGIN = "guides/login.md"
 PLANS = "guides/plans.md"
 MIGRATING = "guides/migrating-python.md"
@@ -102,7 +104,6 @@ def web_page(still_clock: None) -> Page:
     ("app", "GET", "/openapi.json", 100),
     ("app", "POST", "/reports", 5),
     ("web", "GET", "/search", 5),
-    ("web", "POST", "/login", 30),
     ("api", "GET", "/items/1", 10),
     ("api", "GET", "/feed", 60),
 ])  # fmt: skip
@@ -178,7 +179,7 @@ def test_a_guard_in_a_mounted_application(web_page: Page) -> None:
     mounted, limiter = FastAPI(), ratelimit.Limiter("sliding 2/day")
     mounted.get("/")(limiter.limit()(lambda: ""))
     names = {"mounted": mounted, "RateLimited": ratelimit.RateLimited, "rate_limited": rate_limited}
-    web_page.inline("mounted.add_exception_handler(", **names)
+    eval(manual.page(f"docs/{RARE}").inline("mounted.add_exception_handler("), names)
     web_page["app"].mount("/v1", mounted)
     assert [call(web_page["app"], "/v1/").status for _ in range(3)] == [200, 200, 429]
 
@@ -322,7 +323,13 @@ def test_the_views_of_django(web_page: Page, load: Load, server: str) -> None:
     api = type("Api", (APIView,), page.inline("throttle_classes =", "dict({})") | {"post": staticmethod(hello)})
     [decorator] = re.findall(r"(?m)^@(limits\.limit.*\.django)$", migrating.source.program("python"))
     replaced = eval(decorator, {"limits": ratelimit.web.Limits(store="memory://", prefix=server)})(hello)
-    views = [page["send_message"], page["Feedback"].as_view(), api.as_view(), replaced, hello]
+
+    @page["contact"].django
+    class Feedback(View):
+        async def post(self, request: Any) -> HttpResponse:
+            return HttpResponse()
+
+    views = [page["send_message"], Feedback.as_view(), api.as_view(), replaced, hello]
     options = ['methods=["POST', "key=by_header", 'methods=["DELETE']
     views += [migrating.with_option(option).django(hello) for option in [*options, "key=lambda request: request.POST"]]
     urls = [path(str(number), view) for number, view in enumerate(views)]
@@ -331,7 +338,7 @@ def test_the_views_of_django(web_page: Page, load: Load, server: str) -> None:
             client: Any = {"peer": f"192.0.2.{number}", "lines": [("x-tenant-id", b"a")]}
             assert passed(app, f"/{number}", "POST", allowed + 1, **client) == allowed
         assert [call(app, f"/{number}", peer=f"192.0.2.{number}").status for number in (5, 7)] == [200, 200]
-    with django_site(server, urls, RATELIMIT=page.inline('{"limit"')) as app:
+    with django_site(server, urls, RATELIMIT=eval(manual.page(f"docs/{RARE}").inline('{"limit"'))) as app:
         assert passed(app, "/4", times=101) == 100
 
 

@@ -8,12 +8,13 @@ import flask
 import pytest
 from django.http import HttpResponse
 from django.urls import path, reverse
-from fastapi import FastAPI, Request
+from fastapi import FastAPI, Request, Response
 from interfaces import call, django_site, passed
 from rest_framework.urlpatterns import format_suffix_patterns
 from serving import serve
 from starlette._utils import get_route_path
 from test_recipes import WEB, Page
+from werkzeug import Response as WsgiResponse
 
 import ratelimit
 from ratelimit.testing import use_clock
@@ -22,6 +23,7 @@ from ratelimit.web import RateLimit, RateLimitMiddleware
 pytestmark = pytest.mark.filterwarnings("ignore:The `root_path` parameter is deprecated")
 
 SECTION = "Skip requests by path"
+ASGI = "FastAPI, Starlette, plain ASGI"
 URLS = ["/static/site.css", "/login"]
 
 
@@ -63,6 +65,35 @@ def test_django(page: Page, prefix: str) -> None:
             call(app)  # Django keeps a thread's script prefix until its next request.
 
 
+@pytest.mark.parametrize("prefix", ["", "/shop"])
+def test_plain_wsgi(page: Page, prefix: str) -> None:
+    app = limit_of(page, "plain WSGI").wsgi(WsgiResponse())
+    assert [passed(under(prefix, app), url) for url in URLS] == [8, 2]
+
+
+@pytest.mark.parametrize("has_starlette", [True, False])
+@pytest.mark.parametrize("prefix", ["", "/shop"])
+def test_plain_asgi(page: Page, prefix: str, has_starlette: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    if not has_starlette:
+        monkeypatch.setattr(ratelimit.web.asgi, "starlette_requests", lambda: None)
+    given: list[Any] = []
+
+    def key(request: Any) -> Any:
+        given.append(request)
+        return page["route_path"](request)
+
+    limit = RateLimit("sliding 2/hour", key=key, **eval(f"dict({option(page, ASGI)})", page))
+    limited = limit.asgi(Response())
+
+    async def app(scope: Any, receive: Any, send: Any) -> None:
+        await limited(scope | {"root_path": prefix}, receive, send)
+
+    assert [passed(app, prefix + url) for url in [*URLS, "/search"]] == [8, 2, 2]
+    # Some servers leave the root path out of the path.
+    assert [passed(app, url) for url in URLS] == [8, 0]
+    assert {(type(each), hasattr(each, "path")) for each in given} == {(Request if has_starlette else dict, False)}
+
+
 def test_a_reversed_url_of_django_matches_the_path_with_its_prefix(page: Page) -> None:
     urls = [path("login", lambda request: HttpResponse(), name="login")]
     limit = RateLimit("sliding 2/hour", skip=lambda request: request.path != reverse("login"))
@@ -76,7 +107,7 @@ def test_a_reversed_url_of_django_matches_the_path_with_its_prefix(page: Page) -
 @pytest.mark.parametrize("root_path", ["", "/", "/shop", "/stat"])
 def test_fastapi_with_its_own_root_path(page: Page, root_path: str) -> None:
     app = FastAPI(root_path=root_path)
-    app.add_middleware(RateLimitMiddleware, limit=limit_of(page, "FastAPI, Starlette"))
+    app.add_middleware(RateLimitMiddleware, limit=limit_of(page, ASGI))
     for url in URLS:
         app.get(url)(lambda: "")
     assert [passed(app, url) for url in URLS] == [8, 2]
@@ -93,7 +124,7 @@ def test_a_route_that_begins_like_the_root_path_keeps_its_limit(page: Page) -> N
 
 def test_the_path_inside_a_mounted_application(page: Page) -> None:
     app, mounted = FastAPI(), FastAPI()
-    mounted.add_middleware(RateLimitMiddleware, limit=limit_of(page, "FastAPI, Starlette"))
+    mounted.add_middleware(RateLimitMiddleware, limit=limit_of(page, ASGI))
     mounted.get("/{rest:path}")(lambda: "")
     app.mount("/shop", mounted)
     assert [passed(app, f"/shop{url}") for url in URLS] == [8, 2]
@@ -123,6 +154,13 @@ def test_a_limit_on_a_view_of_flask_covers_a_trailing_slash() -> None:
     assert [passed(app, url) for url in ("/login/", "/login")] == [2, 0]
 
 
+def test_a_doubled_slash_reaches_a_view_past_a_skip_for_all_other_paths() -> None:
+    app = flask.Flask("shop")
+    app.get("/login")(lambda: "")
+    limited = RateLimit("sliding 2/hour", skip=lambda environ: environ["PATH_INFO"] != "/login").wsgi(app)
+    assert [passed(limited, url) for url in ("/login", "//login")] == [2, 8]
+
+
 def test_a_limit_on_a_view_of_django_covers_a_format_suffix() -> None:
     view = RateLimit("sliding 2/hour").django(lambda request, **suffix: HttpResponse())
     with django_site("wsgi", format_suffix_patterns([path("login", view)])) as app:
@@ -134,7 +172,7 @@ from django.conf import settings
 from django.core.asgi import get_asgi_application
 from django.http import HttpResponse
 from django.urls import path
-from fastapi import FastAPI
+from fastapi import FastAPI, Response
 from ratelimit.web import RateLimit, RateLimitMiddleware
 
 {function}
@@ -149,20 +187,39 @@ settings.configure(
     MIDDLEWARE=["ratelimit.web.django.RateLimitMiddleware"],
     RATELIMIT=RateLimit("sliding 2/day", {django}),
 )
-django = get_asgi_application()
+applications = {{
+    b"django": get_asgi_application(),
+    b"plain": RateLimit("sliding 2/day", {plain}).asgi(Response()),
+}}
 
 
 async def app(scope, receive, send):
-    await (django if scope["query_string"] == b"django" else fastapi)(scope, receive, send)
+    await applications.get(scope["query_string"], fastapi)(scope, receive, send)
 """
 
 
-def test_fastapi_and_django_under_the_root_path_of_uvicorn(page: Page, tmp_path: Path) -> None:
+def test_asgi_applications_under_the_root_path_of_uvicorn(page: Page, tmp_path: Path) -> None:
     function = page.source.section(SECTION).block("python")
-    options = {"fastapi": option(page, "FastAPI, Starlette"), "django": option(page, "Django")}
+    options = {"fastapi": option(page, ASGI), "plain": option(page, ASGI), "django": option(page, "Django")}
     (tmp_path / "service.py").write_text(SERVICE.format(function=function, **options))
     command = ["uvicorn", "service:app", "--port=PORT", "--root-path=/shop", "--lifespan=off"]
     with serve(command, ready=URLS[0], folder=tmp_path) as server:
         for framework in options:
             statuses = [[server.ask(f"{url}?{framework}").status for _ in range(3)] for url in URLS]
             assert statuses == [[200, 200, 200], [200, 200, 429]], framework
+
+
+WSGI_SERVICE = """
+from ratelimit.web import RateLimit
+from werkzeug import Response
+
+app = RateLimit("sliding 2/day", {option}).wsgi(Response())
+"""
+
+
+def test_plain_wsgi_under_the_script_name_of_gunicorn(page: Page, tmp_path: Path) -> None:
+    (tmp_path / "service.py").write_text(WSGI_SERVICE.format(option=option(page, "plain WSGI")))
+    command = ["gunicorn", "service:app", "--bind=127.0.0.1:PORT", "--no-control-socket", "--env=SCRIPT_NAME=/shop"]
+    with serve(command, ready=f"/shop{URLS[0]}", folder=tmp_path) as server:
+        statuses = [[server.ask(f"/shop{url}").status for _ in range(3)] for url in URLS]
+        assert statuses == [[200, 200, 200], [200, 200, 429]]
