@@ -50,7 +50,7 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 
 const { node, folder: installed } = await project({ secret: "s".repeat(32) });
 for (const name of ["prom-client", "@prometheus-io", "@opentelemetry"]) symlinkSync(join(modules, name), join(installed, "node_modules", name));
-for (const name of ["@anthropic-ai", "axios", "openai"]) symlinkSync(join(sdks, name), join(installed, "node_modules", name));
+for (const name of ["@anthropic-ai", "@modelcontextprotocol", "axios", "openai", "zod"]) symlinkSync(join(sdks, name), join(installed, "node_modules", name));
 const run = (text) => node("--input-type=module", "--eval", addLongDeadlines(text));
 
 test("the JavaScript of every page runs", async () => {
@@ -108,6 +108,11 @@ test("strict TypeScript accepts the pacing guide", () => {
 for (const name of ["adaptive", "axios"]) {
   test(`strict TypeScript accepts examples/pacing/${name}.ts`, () => compile(`${name}.mts`, readExample(`pacing/${name}.ts`)));
 }
+
+test("strict TypeScript accepts the guide to AI APIs, and its example", () => {
+  compile("ai.mts", programOf(readManual("docs/guides/ai.md").blocks()));
+  compile("streams.mts", readExample("streams/streams.ts"));
+});
 
 test("strict TypeScript accepts the migration from the Fastify plugin", () => {
   const section = readManual("docs/guides/migrating-javascript.md", "Coming from the Fastify plugin");

@@ -64,7 +64,7 @@ def test_there_are_examples() -> None:
     assert len(PIECES) >= 10
 
 
-NEEDS_MORE = re.compile("import openai|from ninja")
+NEEDS_MORE = re.compile("import openai|from ninja|from mcp")
 """Only requirements-all.txt has these packages."""
 ROOT = SOURCES.parents[1]
 PAGES = {
