@@ -66,6 +66,11 @@ async def model(chat):
 async def resume():
     resumed.set()
 """
+PASS_THROUGH = """
+@app.middleware("http")
+async def pass_through(request, call_next):
+    return await call_next(request)
+"""
 CATCH_ALL = """
 @app.exception_handler(Exception)
 async def catch_all(request, error):
@@ -137,6 +142,7 @@ def test_an_invalid_body_costs_no_tokens(gateway: Gateway) -> None:
     for body in [*bodies, {}, [], {"prompt": ""}, {"prompt": "a" * 20_001}, b"", b"{"]:
         assert gateway.ask(body).status == 422, body
         assert gateway.settled() == 100, body
+    assert len(json.loads(gateway.ask(bodies[0]).body)["detail"]) == 1
     assert gateway.ask({"prompt": "a"}, "stranger").status == 401
 
 
@@ -158,16 +164,19 @@ def test_a_disconnect_costs_the_prompt_and_the_reply_so_far(gateway: Gateway, pr
     assert "model closed" in gateway.server.written()
 
 
-def test_a_disconnect_while_the_model_opens_its_stream_costs_the_prompt(gateway: Gateway) -> None:
-    with gateway.paused("pause open pause word"):
-        pass
-    gateway.server.ask("/resume", "POST")
-    assert gateway.settled() == 4
-    assert "model closed" in gateway.server.written()
+@pytest.mark.parametrize("outer", ["", PASS_THROUGH], ids=["plain", "behind other middleware"])
+def test_a_disconnect_while_the_model_opens_its_stream_costs_the_prompt(
+    own_redis: redis_server.Server, tmp_path: Path, outer: str
+) -> None:
+    with running(own_redis, tmp_path, SECTION.block("python") + MODEL + outer) as gateway:
+        with gateway.paused("pause open pause word"):
+            pass
+        gateway.server.ask("/resume", "POST")
+        assert gateway.settled() == 4
+        assert "model closed" in gateway.server.written()
 
 
 def test_a_disconnect_of_a_client_that_does_not_read_is_settled(gateway: Gateway) -> None:
-    # The generator is then suspended at a `yield`, where a cancellation does not reach it.
     with closing(gateway.send({"prompt": "open flood word pause"})):
         gateway.server.wait_for("flooding")
     assert gateway.settled() == 4 + 2
