@@ -18,7 +18,6 @@ TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 BUILT = ROOT / os.environ.get("RATELIMIT_BUILT", "target/debug")
 PREFIX = TARGET / "go" / "prefix"
 VERSION = re.search(r'^version = "(.*)"$', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[1]
-SYNCTEST = '"testing/synctest"'
 # tests/web/test_recipes.py checks that the blocks with a router are copied into testdata/routers.
 USES_ROUTER = re.compile(r"\b(echo|gin)\.New\(")
 DEBIAN_GOPATH = Path("/usr/share/gocode")
@@ -56,7 +55,7 @@ def run(*command: str | Path, cwd: Path = HERE, **more: str) -> str:
 
 def programs(page: manual.Markdown) -> list[str]:
     """Returns the programs in the Go blocks of a page. Blocks without a package are one program."""
-    blocks = [block for block in page.blocks("go") if SYNCTEST not in block and not USES_ROUTER.search(block)]
+    blocks = [block for block in page.blocks("go") if not USES_ROUTER.search(block)]
     whole = [block for block in blocks if block.startswith("package ")]
     outside = [block for block in blocks if block.startswith("func ")]
     inside = [block for block in blocks if block not in whole + outside]
@@ -194,7 +193,7 @@ class GoModule(unittest.TestCase):
         if (go := newer_go()) is None:
             print("NOT RUN: the recipe for synctest, which needs Go 1.25, or micromamba and access to conda-forge")
             self.skipTest("Go is too old")
-        recipe = manual.page("docs/guides/tests.md").block("go", containing=SYNCTEST)
+        recipe = (ROOT / "examples/testing/synctest_test.go").read_text()
         folder = self.project("package pacing")
         (folder / "pacing_test.go").write_text(recipe)
         # For a module of an earlier version, Go has timers that synctest rejects.

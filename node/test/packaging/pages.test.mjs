@@ -114,6 +114,10 @@ test("strict TypeScript accepts the guide to AI APIs, and its example", () => {
   compile("streams.mts", readExample("streams/streams.ts"));
 });
 
+for (const name of ["local_midnight", "tenant_buckets"]) {
+  test(`strict TypeScript accepts examples/plans/${name}.ts`, () => compile(`${name}.mts`, readExample(`plans/${name}.ts`)));
+}
+
 test("strict TypeScript accepts the migration from the Fastify plugin", () => {
   const section = readManual("docs/guides/migrating-javascript.md", "Coming from the Fastify plugin");
   compile("fastify.mts", `${programOf(section.blocks())}

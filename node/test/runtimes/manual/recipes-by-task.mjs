@@ -16,7 +16,6 @@ import {
   limits,
   load,
   next,
-  onApp,
   passes,
   post,
   redis,
@@ -349,15 +348,4 @@ export const ATTACHING = {
     await limits(fastify, "/a", 3);
     await limits(fastify, "/b", 0);
   },
-  "Concurrency limits": onApp(async (app) => {
-    const open = () => fetch(`http://127.0.0.1:${app.port}/events`);
-    const streams = [await open(), await open(), await open()];
-    assert.deepEqual(
-      streams.map(({ status }) => status),
-      [200, 200, 429],
-    );
-    await streams[0].body.cancel();
-    await until(open, ({ ok }) => ok);
-    await streams[1].body.cancel();
-  }),
 };

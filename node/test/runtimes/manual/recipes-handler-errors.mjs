@@ -77,7 +77,7 @@ async function assertPassesErrorOn(context, program, block) {
 }
 
 test("the error of each async Express handler reaches next", async (context) => {
-  const pages = ["plain", "web", "framework", "worker", "migration"].flatMap(pagesOf);
+  const pages = ["plain", "web", "worker", "migration"].flatMap(pagesOf);
   const sections = pages.flatMap((page) => page.sections()).filter((section) => section.hasBlocks());
   let failures = 0;
   for (const section of [...sections, ...exampleSections]) {

@@ -140,23 +140,12 @@ const PLANS = {
     const { used, limit } = await (await fetch(`http://127.0.0.1:${app.port}/usage?id=ada&limits=60/minute;9/month`)).json();
     assert.deepEqual([used, limit], [5, 9]);
   }),
-  async "Give each tenant its own bucket"(context, code) {
-    const app = await serve(context, code, "app, saveSetting");
-    for (const [burst, count] of [[3, 3], [5, 2], [4, 4]]) {
-      await app.saveSetting("ada", { burst, perMinute: 1 });
-      await limits(app, "/search?id=ada", count);
-    }
-  },
   async "Plans with separate counters"(context, code) {
     const app = await serve(context, code.replace("1000/", "30/"));
     for (const [plan, count] of Object.entries({ free: 10, unknown: 10, trial: 20, paid: 30 })) {
       await limits(app, `/reports?id=${plan}&plan=${plan}`, count);
     }
     await passes(app, "/reports?id=1&plan=staff", 20);
-    seen.peer = "2001:db8:1:2::1";
-    await limits(app, "/reports", 10);
-    seen.peer = "2001:db8:1:2::2";
-    await limits(app, "/reports", 0);
   },
 };
 

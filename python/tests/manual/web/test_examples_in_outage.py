@@ -18,7 +18,7 @@ from fastapi import HTTPException
 from interfaces import call, passed
 from pasted_recipes import Change, Recipe, paste
 from pasted_recipes import recipe as recipe
-from test_recipes import MIGRATING, PLANS, WEB
+from test_recipes import PLANS, WEB
 
 import ratelimit
 from ratelimit.web import Limits, RateLimit
@@ -98,8 +98,10 @@ def test_a_paced_call_settles_in_the_fallback(down: Outage) -> None:
 
 
 def test_the_throttle_of_ninja(down: Outage) -> None:
-    limits = Limits(store=down.url, on_store_error=down.mode, prefix=uuid.uuid4().hex)
-    throttle = run(MIGRATING, "class Throttle(BaseThrottle)", limits=limits)["Throttle"]("sliding 1/day", "ninja")
+    names: dict[str, Any] = {}
+    exec((manual.ROOT / "examples/migrating/ninja_throttles.py").read_text(), names)
+    names["limits"] = Limits(store=down.url, on_store_error=down.mode, prefix=uuid.uuid4().hex)
+    throttle = names["Throttle"]("sliding 1/day", "ninja")
     allowed = [throttle.allow_request(SimpleNamespace(auth="ada")) for _ in range(2)]
     assert allowed == down.expected(allow=[True, True], local=[True, False], deny=[False, False])
     assert throttle.wait() == down.expected(allow=0, local=pytest.approx(86_400, rel=0.01), deny=1)
