@@ -64,7 +64,7 @@ def test_there_are_examples() -> None:
     assert len(PIECES) >= 10
 
 
-NEEDS_MORE = re.compile("import openai|from ninja|from mcp")
+NEEDS_MORE = re.compile(r"import openai|from ninja|from mcp|\.drf\b")
 """Only requirements-all.txt has these packages."""
 ROOT = SOURCES.parents[1]
 PAGES = {
