@@ -17,9 +17,10 @@ from ratelimit.web import RateLimit
 
 # One bucket at the rate of the slowest plan, and no other policy, because `save_setting` would reset that too.
 #
-# The rate is written per hour, because a view must refill a whole number of permits, at most 4,294,967,295, in the
-# limiter's period (the new one, if the limiter has rewritten its rate). "bucket 10 + 1/second" rejects a view of
-# 90/minute, which is 1.5 permits a second, and "bucket 10 + 60/minute" accepts it.
+# The rate is written per hour, because a view must refill a whole number of permits in the limiter's period, which is
+# the time in its policy string. "bucket 10 + 1/second" rejects a view of 90/minute, which is 1.5 permits a second, and
+# "bucket 10 + 60/minute" accepts it. That number can be at most 4,294,967,295. If the limiter has rewritten its rate
+# (see docs/reference/limits.md), the new period applies.
 #
 # A longer period lowers the largest burst, debt included: it is 1.25 billion with an hour, and 1.7 million with 30
 # days. If you need more, count in thousands, or choose a shorter period. The smallest burst is 0.
