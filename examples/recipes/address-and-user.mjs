@@ -1,4 +1,7 @@
-// The Express version of address_and_user.py, whose first lines explain the recipe.
+// Gives each combination of address and user its own counter. Keep the `"guest"`: if a part of the key is missing,
+// the request is not limited.
+//
+// The docstring of address_and_user.py has the details.
 //
 // Start Redis, and run `node address-and-user.mjs`.
 import express from "express";

@@ -1,4 +1,7 @@
-// The Express version of counted_retries.py, whose first lines explain the recipe.
+// Charges each denial, which locks a client out for as long as it keeps retrying. Keep the sliding window, because
+// a token bucket would accumulate the retries as debt.
+//
+// The docstring of counted_retries.py has the details.
 //
 // Start Redis, and run `node counted-retries.mjs`.
 import express from "express";

@@ -1,4 +1,7 @@
-// The Express version of delayed_requests.py, whose first lines explain the recipe.
+// Slows a client down instead of denying it: the handler waits up to 10 seconds for a permit. The limit of 100
+// stops one client from filling the queue.
+//
+// The docstring of delayed_requests.py has the details.
 //
 // Start Redis, and run `node delayed-requests.mjs`.
 import express from "express";

@@ -1,4 +1,6 @@
-// The Express version of hashed_ip.py, whose first lines explain the recipe.
+// Keeps IP addresses out of the store by counting under their HMAC. Use `hashedIp` in all your limits and bans.
+//
+// The docstring of hashed_ip.py has the details.
 //
 // Start Redis, and run `node hashed-ip.mjs`.
 import express from "express";

@@ -1,4 +1,6 @@
-// The Express version of remaining_requests.py, whose first lines explain the recipe.
+// Shows a client how many requests it has left, or `null` if no limit has counted the request.
+//
+// The docstring of remaining_requests.py has the details.
 //
 // In Koa and Hono, pass the context to `decisions`.
 //

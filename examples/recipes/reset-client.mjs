@@ -1,4 +1,7 @@
-// The Express version of reset_client.py, whose first lines explain the recipe.
+// Allows three attempts at a confirmation code an hour, and resets the user's counter after the right code.
+// Reset in a handler only if the key identifies exactly the authenticated account.
+//
+// The docstring of reset_client.py has the details.
 //
 // From an admin page or a background job, call `codes.reset(42)`. A key of several parts is an array.
 //

@@ -1,4 +1,7 @@
-// The Express version of site_secret.py, whose first lines explain the recipe.
+// Exempts your site's server from the API's limit, for server-side rendering. Give both sides a random
+// `SITE_SECRET`, and have the site send it in `X-Site-Secret`. It must never reach a browser.
+//
+// The docstring of site_secret.py has the details.
 //
 // Start Redis, and run `node site-secret.mjs`.
 import { createHash, timingSafeEqual } from "node:crypto";
