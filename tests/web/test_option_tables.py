@@ -1,4 +1,4 @@
-"""The pages of Rust, Go and Java name all middleware options that their sources have, and none that they lack."""
+"""The middleware of Rust, Go and Java has the common options of http.md, and each page names its other options."""
 
 import re
 import sys
@@ -22,28 +22,42 @@ def documented(language: str) -> set[str]:
     return {span.removesuffix("()") for span in spans if re.fullmatch(r"\w+(\(\))?", span)}
 
 
+def common_options(*without: str) -> set[str]:
+    """Returns the options that http.md lists for all languages: the rows between `limit` and `methods`."""
+    names = [row[0].strip("`") for row in manual.page("docs/reference/http.md").section("Options").rows()]
+    return set(names[names.index("limit") + 1 : names.index("methods")]) - set(without)
+
+
+def in_camel_case(name: str) -> str:
+    return re.sub(r"_(\w)", lambda match: match[1].upper(), name)
+
+
 def words_in(*patterns: str) -> set[str]:
     files = [file for pattern in patterns for file in ROOT.glob(pattern)]
     return {word for file in files for word in re.findall(r"\w+", file.read_text("utf-8"))}
 
 
 class OptionLists(unittest.TestCase):
-    def check(self, language: str, options: set[str], *sources: str) -> None:
+    def check(self, language: str, options: set[str], common: set[str], *sources: str) -> None:
         names = documented(language)
-        self.assertGreater(len(options), 10)
-        self.assertEqual(options - names, set(), "the page lacks these options")
-        # The section also names types and values.
-        self.assertEqual(names - words_in(*sources), set(), "the sources lack these names")
+        self.assertGreater(len(common), 5)
+        self.assertEqual(common - options, set(), "the language lacks these common options")
+        self.assertEqual(options - common - names, set(), "the page lacks these options")
+        # The section also names types, and the common options that it replaces.
+        self.assertEqual(names - common_options() - words_in(*sources), set(), "the sources lack these names")
 
     def test_rust(self) -> None:
         methods = found("bindings/tower/src/layer.rs", r"pub fn (\w+)\(\s*(?:mut )?self\b")
         fields = found("core/src/http/terms.rs", r"pub (\w+):", r"pub struct TermsOptions \{(.*?)\n\}")
-        self.check("rust", methods | fields, "bindings/tower/src/**/*.rs", "core/src/http/*.rs")
+        common = common_options("key")
+        self.check("rust", methods | fields, common, "bindings/tower/src/**/*.rs", "core/src/http/*.rs")
 
     def test_go(self) -> None:
         fields = found("bindings/go/web/limit.go", r"^\t([A-Z]\w*) ", r"type Options struct \{(.*?)\n\}")
-        self.check("go", fields, "bindings/go/**/*.go")
+        common = {name.title().replace("_", "") for name in common_options("on_missing_key", "roll_back", "enabled")}
+        self.check("go", fields, common, "bindings/go/**/*.go")
 
     def test_java(self) -> None:
         methods = found("bindings/java/src/main/java/ratelimit/web/FilterBuilder.java", r"public FilterBuilder (\w+)\(")
-        self.check("java", methods, "bindings/java/src/main/**/*.java")
+        common = {in_camel_case(name) for name in common_options("on_missing_key")}
+        self.check("java", methods, common, "bindings/java/src/main/**/*.java")
