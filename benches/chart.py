@@ -1,11 +1,11 @@
-"""Draws docs/performance.svg from the tables of docs/performance.md: `chart.py PAGE PICTURE`."""
+"""Draws the headline rows of the pages' tables: `chart.py PICTURE`."""
 
 import sys
 from pathlib import Path
 
 from matplotlib import pyplot
 
-from page import HEADLINES, figures
+from page import HEADLINES, figures, read_pages
 
 # There is no background. These can be read on white and on black.
 TEXT, FASTER, SLOWER = "#747d88", "#2f81f7", "#d9771e"
@@ -38,4 +38,4 @@ def draw(text: str, picture: Path) -> None:
 
 
 if __name__ == "__main__":
-    draw(Path(sys.argv[1]).read_text(encoding="utf-8"), Path(sys.argv[2]))
+    draw(read_pages(), Path(sys.argv[1]))

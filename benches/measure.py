@@ -26,7 +26,6 @@ from tools import ROOT, TARGET
 import page
 import versions
 
-PAGE = page.PERFORMANCE
 WORK = TARGET / "bench"
 VARIABLES = {
     "BENCH": str(WORK),
@@ -189,10 +188,10 @@ def main(arguments: list[str]) -> None:
         os.environ.update(VARIABLES, PATH=path, PYTHONPATH=str(ROOT / "benches"))
         failed |= page.update(page.PAGES, [part for part in parts if part not in failed], measure)
         try:
-            page.write(ROOT / "README.md", "headlines", page.headlines(PAGE.read_text(encoding="utf-8")))
+            page.write(ROOT / "README.md", "headlines", page.headlines(page.read_pages()))
         except ValueError as error:
             failed["the README"] = str(error)
-        if subprocess.run(["python3", ROOT / "benches/chart.py", PAGE, PAGE.with_suffix(".svg")]).returncode:
+        if subprocess.run(["python3", ROOT / "benches/chart.py", ROOT / "docs/performance.svg"]).returncode:
             failed["the chart"] = "see above"
     sys.exit("\n".join(f"FAILED, and left as it was: {part}: {reason}" for part, reason in failed.items()) or 0)
 

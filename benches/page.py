@@ -16,9 +16,8 @@ from pathlib import Path
 from statistics import median, quantiles
 
 ROOT = Path(__file__).resolve().parents[1]
-PERFORMANCE = ROOT / "docs/performance.md"
 # Each table is on the one page that has its marker.
-PAGES = [PERFORMANCE, ROOT / "benches/README.md"]
+PAGES = [ROOT / "docs/performance.md", ROOT / "benches/README.md"]
 
 HEAD = "| what | beside | ratio | ours | theirs |\n|---|---|--:|--:|--:|"
 UNITS = {
@@ -32,7 +31,7 @@ MIN_ROUNDS = 5
 # Even an idle virtual machine changes its speed for seconds at a time, and a table needs all of its rows.
 ATTEMPTS = 15
 
-# The rows of the README's table and of the chart: a label, and the row in PERFORMANCE. Each is beside a well-known
+# The rows of the README's table and of the chart: a label, and the row in PAGES. Each is beside a well-known
 # library that does the same job. Rust's and Fastify's are not our best cases. The README names their workloads.
 HEADLINES = [
     ("Python check", "traffic", "Python", "limits, moving window"),
@@ -140,8 +139,12 @@ def figures(text: str, part: str, what: str, beside: str) -> list[str]:
     raise ValueError(f"the table of {part} has no row {what!r} beside {beside!r}")
 
 
+def read_pages() -> str:
+    return "".join(file.read_text(encoding="utf-8") for file in PAGES)
+
+
 def headlines(text: str) -> str:
-    """Returns the README's table for a page, with the machines of the parts that it quotes."""
+    """Returns the README's table for the pages' text, with the machines of the parts that it quotes."""
     # A phone has no room for a fourth column.
     lines = ["| our time | ratio | compared with |", "|---|--:|---|"]
     machines = []

@@ -141,7 +141,7 @@ class Page(unittest.TestCase):
                 _, _, beside, ratio, *_ = line.split("|")
                 library = beside.partition(",")[0].strip()
                 # The caption has the version of each library, which tells them from our own baselines.
-                if float(ratio) > 1 and f" {library.lower()} " in caption:
+                if f" {library.lower()} " in caption and float(ratio) > 1:
                     faster.add(library)
         self.assertTrue(faster)
         self.assertEqual([library for library in faster if library not in summary], [])
@@ -149,16 +149,16 @@ class Page(unittest.TestCase):
     def test_the_chart_shows_the_ratios_of_the_page(self) -> None:
         picture = (HERE.parent / "docs/performance.svg").read_text(encoding="utf-8")
         shown = re.findall(r"<!-- .+: ([\d.]+) \N{MULTIPLICATION SIGN}", picture)
-        self.assertEqual(shown, [page.figures(PAGE, *row)[0] for _, *row in page.HEADLINES])
+        self.assertEqual(shown, [page.figures(PAGE + MORE, *row)[0] for _, *row in page.HEADLINES])
 
     def test_all_tables_come_from_one_machine(self) -> None:
         self.assertEqual(len(set(re.findall(r"(?m)^(\d+ cores of .*?), Linux", PAGE + MORE))), 1)
 
     def test_the_readme_has_the_figures_and_the_machine_of_the_page(self) -> None:
         readme = (HERE.parent / "README.md").read_text(encoding="utf-8")
-        self.assertEqual(page.find(readme, "headlines")[0].strip(), page.headlines(PAGE))
+        self.assertEqual(page.find(readme, "headlines")[0].strip(), page.headlines(page.read_pages()))
 
     def test_the_readme_names_each_machine_that_it_quotes(self) -> None:
-        text = re.sub(r"(?m)^\d+ cores of .*?: ", "A: ", PAGE)
+        text = re.sub(r"(?m)^\d+ cores of .*?: ", "A: ", PAGE + MORE)
         self.assertTrue(page.headlines(text).endswith("\nMeasured on A."))
         self.assertTrue(page.headlines(text.replace("\nA: ", "\nB: ", 1)).endswith("\nMeasured on B and A."))
