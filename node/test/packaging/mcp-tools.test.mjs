@@ -9,7 +9,6 @@ import { pathToFileURL } from "node:url";
 import { createAdaptorServer } from "@hono/node-server";
 import { Client, StreamableHTTPClientTransport } from "@modelcontextprotocol/client";
 import { StdioClientTransport } from "@modelcontextprotocol/client/stdio";
-import { createMcpHandler } from "@modelcontextprotocol/server";
 import { transformSync } from "esbuild";
 import { changed, readManual } from "../support/manual.mjs";
 import { startRedis } from "../support/redis.mjs";
@@ -31,8 +30,9 @@ function writeProgram(store, more = "") {
 
 /** Serves the page's program over HTTP, and returns a transport for each token. A token is "CLIENT.USER". */
 async function serve(context, redis) {
-  const { createServer } = await import(pathToFileURL(writeProgram(redis.url)));
-  const handler = createMcpHandler(createServer);
+  const main = `import { createMcpHandler } from "@modelcontextprotocol/server";
+    export const handler = ${SECTION.inline("createMcpHandler")};`;
+  const { handler } = await import(pathToFileURL(writeProgram(redis.url, main)));
   const server = createAdaptorServer({
     overrideGlobalObjects: false,
     fetch(request) {
@@ -92,7 +92,8 @@ test("tokens without a user share a limit, also in an outage", async (context) =
 });
 
 test("over stdio, each process has its own limit", async () => {
-  const main = 'import { serveStdio } from "@modelcontextprotocol/server/stdio"; serveStdio(createServer);';
+  const main = `import { serveStdio } from "${SECTION.inline("@modelcontextprotocol/server/")}";
+    ${SECTION.inline("serveStdio")};`;
   const args = [writeProgram(SECTION.inline("memory:"), main)];
   for (let user = 0; user < 2; user++) {
     assert.equal(await countAllowed(new StdioClientTransport({ command: process.execPath, args }), 6), 5);

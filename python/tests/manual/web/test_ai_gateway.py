@@ -134,6 +134,7 @@ def test_the_pages_request_reserves_503_tokens_and_costs_23(gateway: Gateway) ->
     assert re.search(r'"tokens";a=9497;', output), output
     assert output.count('data: "word"') == 20
     assert gateway.settled() == 23
+    assert eval(SECTION.inline("quota."), {"quota": gateway.quota}) == 9977
 
 
 def test_an_invalid_body_costs_no_tokens(gateway: Gateway) -> None:

@@ -41,7 +41,7 @@ AUTH = AuthSettings(issuer_url="http://127.0.0.1", resource_server_url=None)
 def running(redis: redis_server.Server, folder: Path) -> Iterator[Server]:
     code = SECTION.block("python").replace(REDIS, redis.url)
     code = code.replace("middleware=[", "token_verifier=Verifier(), auth=AUTH, middleware=[")
-    (folder / "main.py").write_text(f"{VERIFIER}{code}app = server.streamable_http_app()\n")
+    (folder / "main.py").write_text(VERIFIER + code + SECTION.inline("app ="))
     with serve(["uvicorn", "--port", "PORT", "main:app"], folder=folder) as server:
         yield server
 
@@ -90,7 +90,7 @@ def test_tokens_without_a_user_share_a_limit_also_in_an_outage(own_redis: redis_
 
 def test_over_stdio_each_process_has_its_own_limit(tmp_path: Path) -> None:
     program = tmp_path / "main.py"
-    program.write_text(SECTION.block("python").replace(REDIS, SECTION.inline("memory:")) + "server.run()\n")
+    program.write_text(SECTION.block("python").replace(REDIS, SECTION.inline("memory:")) + SECTION.inline("server.run"))
     parameters = StdioServerParameters(command=sys.executable, args=[str(program)])
     with (tmp_path / "log").open("w") as log:
         for _ in range(2):
