@@ -6,10 +6,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { createAdaptorServer } from "@hono/node-server";
 import { Client, StreamableHTTPClientTransport } from "@modelcontextprotocol/client";
 import { StdioClientTransport } from "@modelcontextprotocol/client/stdio";
 import { transformSync } from "esbuild";
+import express from "express";
 import { changed, readManual } from "../support/manual.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
@@ -30,18 +30,19 @@ function writeProgram(store, more = "") {
 
 /** Serves the page's program over HTTP, and returns a transport for each token. A token is "CLIENT.USER". */
 async function serve(context, redis) {
-  const main = `import { createMcpHandler } from "@modelcontextprotocol/server";
-    export const handler = ${SECTION.inline("createMcpHandler")};`;
-  const { handler } = await import(pathToFileURL(writeProgram(redis.url, main)));
-  const server = createAdaptorServer({
-    overrideGlobalObjects: false,
-    fetch(request) {
-      const token = request.headers.get("authorization").replace("Bearer ", "");
-      const [clientId, userId] = token.split(".");
-      return handler.fetch(request, { authInfo: { token, clientId, scopes: [], extra: userId ? { userId } : {} } });
-    },
+  const main = `import { toNodeHandler } from "${SECTION.inline("@modelcontextprotocol/node")}";
+    import { createMcpHandler } from "@modelcontextprotocol/server";
+    export const mount = (app) => ${SECTION.inline("app.all")};`;
+  const { mount } = await import(pathToFileURL(writeProgram(redis.url, main)));
+  const app = express().use((request, _, next) => {
+    const token = request.get("authorization").replace("Bearer ", "");
+    const [clientId, userId] = token.split(".");
+    request.auth = { token, clientId, scopes: [], extra: userId ? { userId } : {} };
+    next();
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
+  mount(app);
+  const server = app.listen(0, "127.0.0.1");
+  await once(server, "listening");
   context.after(() => server.close().closeAllConnections());
   const url = new URL(`http://127.0.0.1:${server.address().port}/mcp`);
   return (token) =>
