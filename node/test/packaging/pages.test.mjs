@@ -2,7 +2,7 @@
 // libraries that it integrates with.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test as anyTest } from "node:test";
 import { transformSync } from "esbuild";
@@ -99,7 +99,12 @@ const TYPED = `
 `;
 
 // runtimes/next-types.test.mjs has the case for Next.
-test("strict TypeScript accepts the types of every middleware", () => compile("typed.mts", TYPED));
+test("strict TypeScript accepts the types of every middleware", (context) => {
+  // The MCP SDK brings a second copy of Hono, whose types differ from those that our package sees.
+  const withoutSdks = mkdtempSync(join(modules, ".pages-"));
+  context.after(() => rmSync(withoutSdks, { recursive: true }));
+  compile("typed.mts", TYPED, withoutSdks);
+});
 
 test("strict TypeScript accepts the pacing guide", () => {
   compile("pacing.mts", programOf(readManual("docs/guides/pacing.md").blocks()));
@@ -133,8 +138,8 @@ test("strict TypeScript accepts the migration from the Fastify plugin", () => {
 });
 
 /** Checks the types of a program that uses these frameworks. */
-function compile(name, text) {
-  const file = join(folder, name);
+function compile(name, text, directory = folder) {
+  const file = join(directory, name);
   writeFileSync(file, text);
   const flags = ["--noEmit", "--strict", "--exactOptionalPropertyTypes", "--skipLibCheck", "--module", "nodenext",
     "--target", "es2022", "--lib", "es2022,dom", "--types", "node", "--experimentalDecorators", "--ignoreConfig"];
