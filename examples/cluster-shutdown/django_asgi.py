@@ -4,6 +4,9 @@ Uvicorn skips `atexit` after SIGTERM, and Django has no lifespan, so this wrappe
 
 Uvicorn first waits for open responses. If yours can be long, set `--timeout-graceful-shutdown`, so that the process
 leaves before it is killed.
+
+Uvicorn's `--limit-max-requests` can stop all workers at once, which loses the counters. With that option on one
+machine, use the file store.
 """
 
 from typing import Any

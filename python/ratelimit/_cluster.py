@@ -64,14 +64,17 @@ class Cluster(_ratelimit.Cluster):
                 The list may include this process.
             listen: The IP address and port to listen on. If the port is taken, a free one is used. It is required
                 if a peer is neither a loopback address nor `localhost`. Otherwise it defaults to `"127.0.0.1:7946"`.
+                With a firewall between machines, assign each worker its own port.
             secret: At least 32 random bytes, the same in every process, which authenticate and encrypt connections.
-                Peers on other machines require a secret, a certificate or `insecure`.
+                Peers on other machines require a secret, a certificate or `insecure`. To rotate it, restart all
+                processes. Until the last has restarted, there are two clusters that each allow the full limit.
             secret_file: The path of a file that contains `secret`. It is read once.
             cert: This process's certificate in PEM format. Use it with `key` and `ca` instead of a secret.
             cert_file: The path of a file that contains `cert`. It is reread for each new connection, and a renewed
                 certificate is used once it matches the key and is valid under the CA.
             key: The private key of `cert` in PEM format.
-            key_file: The path of a file that contains `key`. It is reread for each new connection.
+            key_file: The path of a file that contains `key`. It is reread for each new connection. Replace it and
+                `cert_file` together, as by switching a symbolic link, because `join` fails while they do not match.
             ca: The cluster's certificate authority in PEM format.
             ca_file: The path of a file that contains `ca`. It is reread for each new connection.
             name: The cluster's name. Processes with different names do not connect. Defaults to `"default"`.
@@ -138,7 +141,7 @@ class Cluster(_ratelimit.Cluster):
 
         Use it at shutdown if your server skips `atexit`, as uvicorn does. It blocks, also for a handover that is
         already in progress. Leaving is final, and later calls to those clusters are store failures. So call it last,
-        from the main thread, and use `memory://` in tests.
+        from the main thread, and use `memory://` in tests, where a framework's test client runs your shutdown code.
 
         Args:
             timeout: How long to wait for confirmation, in seconds. Defaults to 5.

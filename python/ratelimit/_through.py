@@ -130,6 +130,10 @@ def redis_through(send: Callable[..., Any], /, *, max_concurrency: int = 16) -> 
     run a sync `send` on the store's own threads. A client that retries a command after a lost connection can count it
     twice.
 
+    A mock that cannot run scripts, such as fakeredis without its `lua` extra, makes every check a store failure, so use
+    `memory://` in tests. With a proxy or a cluster, a key that is not valid UTF-8 can get a separate counter, so use
+    only strings as keys.
+
     Args:
         send: Sends one Redis command. It is called as `send(*args)` with str arguments and returns the reply as str or
             bytes. If it is async, use the limiter's async methods.

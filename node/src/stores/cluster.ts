@@ -9,11 +9,15 @@ export interface ClusterOptions {
   /**
    * The IP address and port that this process listens on. It is required if a peer is neither a loopback address nor
    * `localhost`. Otherwise it defaults to `"127.0.0.1:7946"`.
+   *
+   * If the port is taken, a free one is used. So with a firewall between machines, assign each worker its own port.
    */
   readonly listen?: string | undefined;
   /**
    * A secret shared by all members, at least 32 random bytes, which authenticates and encrypts their connections.
    * Without a secret or a certificate, only processes on the same machine can connect.
+   *
+   * To rotate it, restart all processes. Until the last has restarted, two clusters each allow the full limit.
    */
   readonly secret?: string | Uint8Array | undefined;
   /** This process's certificate in PEM format, as an alternative to `secret`. Requires `key` and `ca`. */
@@ -29,7 +33,10 @@ export interface ClusterOptions {
    * once it matches the key and is valid under the CA.
    */
   readonly certFile?: string | undefined;
-  /** The path of a file that contains `key`. It is reread for each new connection. */
+  /**
+   * The path of a file that contains `key`. It is reread for each new connection. Replace it and `certFile` together,
+   * as by switching a symbolic link, because `join` fails while they do not match.
+   */
   readonly keyFile?: string | undefined;
   /** The path of a file that contains `ca`. It is reread for each new connection. */
   readonly caFile?: string | undefined;
@@ -129,7 +136,7 @@ export class Cluster {
    *
    * It keeps the process alive until it ends, and also waits for a handover that is already in progress. Leaving is
    * final, and later calls to those clusters are store failures, in worker threads too. So call it last, from the main
-   * thread, and use `memory://` in tests.
+   * thread, and use `memory://` in tests, where a framework's test client runs your shutdown code.
    *
    * @param deadlineMs - How long to wait for the confirmations, in milliseconds. Defaults to 5000.
    * @returns Whether, in each cluster, another member confirmed the counters in time or no other member remains.

@@ -22,6 +22,9 @@ export interface RedisThroughOptions {
  *
  * With a concurrency limit, await your jobs before you close the client, or their places stay taken until they expire.
  *
+ * A mock that cannot run scripts, such as ioredis-mock, makes every check a store failure: test with `memory://`.
+ * With a proxy or a cluster, a key that is not valid UTF-8 can get a separate counter, so use only strings as keys.
+ *
  * With node-redis, write `redisThrough((args) => client.sendCommand(args))`. With ioredis, write
  * `redisThrough((args) => client.call(...args))`.
  *
