@@ -25,7 +25,12 @@ export interface Options {
    * extend it. By default there is no lockout.
    */
   readonly lockoutMs?: number | undefined;
-  /** The time source, such as a `ManualClock` in tests. Defaults to the system clock. Cannot be combined with `path`. */
+  /**
+   * The time source, such as a `ManualClock` in tests. Defaults to the system clock. Cannot be combined with `path`.
+   *
+   * In WebAssembly the default clock can stop while the machine is suspended, which keeps keys limited for longer and
+   * shifts the windows. To follow the wall clock, including every adjustment, pass `clock: () => Date.now()`.
+   */
   readonly clock?: Clock | undefined;
   /**
    * The directory of a file store. All processes on this machine with the same `path`, `name` and policies share one
