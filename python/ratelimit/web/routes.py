@@ -61,6 +61,9 @@ def exempt(view: T) -> T:
 
     The decorator can go above or below the route decorator. It applies to all routes of the view.
 
+    A redirect to an exempt view, as from `/items` to `/items/`, is exempt too. A redirect to a view whose limit only
+    has `override_defaults` still counts towards the application's limit.
+
     In Django, the middleware then resolves each request's route itself, so your path converters run twice.
 
     Args:
