@@ -9,7 +9,10 @@ import { reportEmptyKey } from "./warning.js";
  */
 export type Key = string | Uint8Array | readonly (string | Uint8Array)[];
 
-/** Anything accepted as a key: a string, bytes, an integer, or an array of these. `42` is the same key as `"42"`. */
+/**
+ * Anything accepted as a key: a string, bytes, an integer, or an array of these. `42` is the same key as `"42"`.
+ * Pass integers from 2^53 up as `bigint`.
+ */
 export type KeyLike = Key | number | bigint | readonly (string | Uint8Array | number | bigint)[];
 
 const WANTED = "a string, a safe integer, a Uint8Array or a list of these";

@@ -20,7 +20,8 @@ interface PrometheusRegistry {
  * A Fastify `app` and a Nest module omit the limits that are declared on a single route. To export such a limit, create its
  * limiter yourself, pass it to the route, and register it.
  *
- * Under `AggregatorRegistry`, counters are summed over the workers, and gauges show the highest value of any worker.
+ * Under `node:cluster`, call this in each worker, and scrape the Prometheus client's `AggregatorRegistry` in the
+ * primary. Counters are then summed over the workers, and gauges show the highest value of any worker.
  *
  * ```js
  * registerMetrics({ login: new Limiter("5/minute"), site: rateLimit("100/minute") });
