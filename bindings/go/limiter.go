@@ -123,6 +123,8 @@ func (l *Limiter) Policies() []Policy { return append([]Policy(nil), l.policies.
 // complete. The garbage collector frees the memory later, so an unreferenced limiter needs no Close.
 //
 // Closing a limiter closes its views. Close on a view does nothing.
+//
+// If middleware uses the limiter, close it only after http.Server.Shutdown, or the remaining requests get a 503.
 func (l *Limiter) Close() error {
 	if l.original != nil {
 		return nil

@@ -19,6 +19,9 @@ import (
 // A token bucket can have another capacity, and any rate that is at least the limiter's and a whole number of permits
 // per the limiter's period. Used permits stay used, and refill at the rate of the view that you call. Use one rate per
 // key at a time: a call through a faster view refills the key for all views. In a cluster, a bucket cannot change.
+//
+// To change a bucket's rate, create the limiter from a policy string, not from a period such as time.Second/3, in which
+// few rates add a whole number of permits.
 func (l *Limiter) WithLimits(limits string) (*Limiter, error) {
 	policies, err := ParsePolicies(limits)
 	if err != nil {

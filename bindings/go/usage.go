@@ -27,7 +27,8 @@ type Usage struct {
 }
 
 // Usage returns what a key has used of each policy, in order. It takes no permits and stores nothing. If the store is
-// busy or has failed, the error is [ErrNotReady], whatever [OnStoreError] says.
+// busy or has failed, the error is [ErrNotReady], whatever [OnStoreError] says. It holds an OS thread until the store
+// replies.
 func (l *Limiter) Usage(key string) ([]Usage, error) { return l.Key(key).Usage() }
 
 // Usage returns what this key has used of each policy, in order. It takes no permits and stores nothing. If the store

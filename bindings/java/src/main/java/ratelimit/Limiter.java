@@ -24,7 +24,7 @@ import java.util.concurrent.CompletableFuture;
  * <p>A virtual thread releases its carrier while it waits for a network store. On a virtual thread,
  * {@code check}, {@code consume} and {@code consumeAll} need no other thread. Other operations, such as
  * {@code checkAll} and {@code refund}, run on a shared pool of up to 256 platform threads, and queue beyond that. So do
- * the servlet filter's refunds and rollbacks.
+ * the servlet filter's refunds and rollbacks. Before Java 24, a call inside {@code synchronized} pins the carrier.
  *
  * <p>On any thread, an interrupt cancels only {@link #consume} and {@link Limiters#consumeAll}. Other calls complete,
  * and the thread keeps its interrupt status.
@@ -278,6 +278,7 @@ public final class Limiter implements AutoCloseable {
 
     /**
      * Blocks until {@code cost} permits are available, and takes them. Calls for the same key are served FIFO.
+     * Waiting reserves no permits, so {@code check} can take them ahead of a waiting call.
      *
      * <p>If the wait would exceed the timeout, it returns immediately with a denial for which
      * {@link Decision#isTimedOut} is true. The timeout is rounded up to milliseconds.
@@ -290,6 +291,7 @@ public final class Limiter implements AutoCloseable {
 
     /**
      * Blocks until {@code cost} permits are available, and takes them. Calls for the same key are served FIFO.
+     * Waiting reserves no permits, so {@code check} can take them ahead of a waiting call.
      *
      * <p>If the wait would exceed the timeout, it returns immediately with a denial for which
      * {@link Decision#isTimedOut} is true. The timeout is rounded up to milliseconds.
@@ -303,7 +305,7 @@ public final class Limiter implements AutoCloseable {
     /**
      * Waits for {@code cost} permits without blocking a thread. The future completes with an allowed decision, or with
      * a denial if the wait would exceed the timeout. Cancelling or completing it, as {@code orTimeout} does, cancels
-     * the wait without taking permits.
+     * the wait without taking permits. Cancelling a dependent future, as from {@code thenApply}, does not.
      *
      * <p>Dependent stages may use the limiter. They run on one thread that all waits share, so use methods such as
      * {@code thenApplyAsync} for slow work.
