@@ -51,8 +51,8 @@ const MAX_CONCURRENCY = 65_535;
  * - Both functions use a connection outside your requests' transactions, because one call serves many requests. Except
  *   in edge workers, they run outside the caller's async context, so an ORM does not find the caller's transaction
  *   through `AsyncLocalStorage` or cls-hooked.
- * - You import `ratelimit-rs` at startup. Both functions run in the async context of that import, so after an import
- *   inside a request, an ORM can add their queries to that request's transaction.
+ * - You import `ratelimit-rs` at startup, because both functions run in the async context of that import, and inside
+ *   a request an ORM can add their queries to that request's transaction.
  * - Both have timeouts, and your client never resends a write, which could count or refund twice.
  * - You delete keys after their `expiresAtMs`, and not before.
  * - The clocks of all processes and of the database are synchronized.
