@@ -61,9 +61,6 @@ function alarmFor(endsAtMs: number, scale: number): number {
  * for a denied check or a peek, and nothing for a cached denial. A sweep of expired keys runs about once per window and
  * at most once a minute, reads up to two rows per stored key, and writes one row plus one per deleted key.
  *
- * For up to five minutes after a deploy, an object can still run the old release of this package. If a limit needs a
- * feature of the new release, deploy the upgrade first, and the limit afterwards.
- *
  * ```js
  * import { env } from "cloudflare:workers";
  * import { rateLimit } from "ratelimit-rs/fetch";

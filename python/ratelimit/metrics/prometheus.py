@@ -36,9 +36,6 @@ def register(limiters: Mapping[str, Handle | Concurrency], registry: CollectorRe
     that have exited, with or without gunicorn's `--preload`. The key gauges show the maximum of the live workers, and
     the cluster gauges have a `pid` label.
 
-    For multiprocess mode, prefer prometheus-client 0.27 or later, which fixes a race on empty files. Start uWSGI with
-    `--lazy-apps` and `--enable-threads` in that mode, because it skips Python's fork hooks.
-
     A forked process starts to write after its first decision, or when it joins a cluster. With the start method `fork`,
     a `multiprocessing` job that does not use a limiter therefore leaves no files. With `spawn` or `forkserver`, a job
     that calls this function, as when it imports your main module, writes its own.
