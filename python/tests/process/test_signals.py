@@ -27,12 +27,16 @@ def test_a_signal_inside_a_call_is_not_replaced_by_another_error(call: str) -> N
 
         decisions = Limiter("5/hour").check_many(["ada"])
         {call}
+        # In Python 3.13, a `try` can miss a signal at the backward jump of a loop in the same frame.
+        def call_until_the_signal():
+            while signal.getitimer(signal.ITIMER_REAL)[0]:
+                {call}
+
         signal.signal(signal.SIGALRM, interrupt)
         for step in range(2000):
             try:
                 signal.setitimer(signal.ITIMER_REAL, (1 + step % 200) / 1e6)
-                while signal.getitimer(signal.ITIMER_REAL)[0]:
-                    {call}
+                call_until_the_signal()
                 signal.setitimer(signal.ITIMER_REAL, 0)
                 signal.pthread_sigmask(signal.SIG_BLOCK, [])  # It runs pending handlers.
             except KeyboardInterrupt:
