@@ -77,6 +77,12 @@ git bundle create --quiet "$system$home/ratelimit.bundle" HEAD
 cp follow-readme.sh "$system$home"
 inside chown --recursive "$account:" "$home"
 
+# Linux denies user namespaces inside a chroot, and the tests of a suspend need one. So the system becomes the root of
+# this mount namespace.
+cd "$system"
+mount --move . /
+system=.
+
 # bash starts a background job with SIGINT ignored, which a newcomer's terminal does not.
 inside setpriv --reuid "$account" --regid "$account" --init-groups \
   env --default-signal --chdir="$home" HOME="$home" USER="$account" PATH="$home/.cargo/bin:/usr/bin" \
