@@ -39,7 +39,6 @@ async fn handle(
 }
 
 #[tokio::main]
-#[expect(clippy::print_stdout, reason = "the test waits for the line")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let clients = ClientOptions { trusted_proxies: TrustedProxies::Hops(1), ..ClientOptions::default() };
     let logins = Arc::new(Logins::open(&clients, &variable("REDIS_URL"))?);
