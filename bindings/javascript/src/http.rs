@@ -91,7 +91,7 @@ impl Engine {
     #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
     pub fn respond(&self, limits: &[f64], accept: &[u8]) -> Result<String> {
         let (state, mut read) = (self.state(), Vec::new());
-        for limit in limits.chunks_exact(1 + DECISION_LENGTH) {
+        for limit in limits.as_chunks::<{ 1 + DECISION_LENGTH }>().0 {
             let decision = if limit[1] == NOT_CHECKED { None } else { Some(decision::read(&limit[1..])?) };
             read.push((state.terms.get(index(limit[0]))?, decision));
         }

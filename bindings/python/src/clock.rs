@@ -68,6 +68,7 @@ impl ManualClock {
     #[new]
     #[pyo3(signature = (now_ms = None), text_signature = "(now_ms=0)")]
     fn new(py: Python<'_>, now_ms: Option<&Bound<'_, PyAny>>) -> PyResult<ManualClock> {
+        exit::protect_thread();
         let now_ms = now_ms.map_or(Ok(0), |now_ms| number::integer(now_ms, Field::NowMs))?;
         ratelimit_core::ManualClock::new(now_ms).map(ManualClock).or_raise(py)
     }

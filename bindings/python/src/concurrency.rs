@@ -8,7 +8,7 @@ use crate::handle::{Handle, ResultOrPending};
 use crate::opening::{Opened, Opening};
 use crate::outbox::Outbox;
 use crate::swap::Swaps;
-use crate::{key, number, options, testing};
+use crate::{exit, key, number, options, testing};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
@@ -201,6 +201,7 @@ pub(crate) struct Lease {
 impl Lease {
     #[getter]
     fn decision(&self) -> Decision {
+        exit::protect_thread();
         Decision(self.decision)
     }
 

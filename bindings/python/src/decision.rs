@@ -4,10 +4,11 @@ use crate::exit;
 use crate::failure::wrong_type;
 use crate::number::below;
 use pyo3::exceptions::PyValueError;
-use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PyTuple};
+use pyo3::{PyTypeInfo, ffi, intern};
 use ratelimit_core::{DecidedBy, Kind};
+use std::ptr;
 
 const KINDS: [Kind; 4] = [Kind::Allowed, Kind::Denied, Kind::Saturated, Kind::ExceedsLimit];
 /// The highest index of a policy.
@@ -274,11 +275,24 @@ impl Decision {
         Ok(&given.cast::<Decision>().map_err(|_| wrong_type("decision", given, "a Decision"))?.get().0)
     }
 
-    /// Builds the Python object directly. Moving the decision through a `Result` first would cause a store-forwarding
-    /// stall.
+    /// Builds the Python object, which the garbage collector does not track: a decision references no other object.
+    ///
+    /// `Bound::new` would track it, and call `object.__new__`. Decision record 8 has the cost of that.
     #[inline]
+    #[allow(unsafe_code, reason = "pyo3 has no way to create an untracked object")]
     pub(crate) fn object(py: Python<'_>, decision: ratelimit_core::Decision) -> PyResult<Bound<'_, Decision>> {
-        Bound::new(py, Decision(decision))
+        exit::protect_thread();
+        // SAFETY: this thread is attached, and the result is a new reference, or null with an exception. An instance of
+        // this frozen class is an object header and the value, which is written before anything can read it. pyo3's
+        // destructor accepts an untracked object.
+        unsafe {
+            let start = ffi::PyObject_GC_New::<ffi::PyObject>(Decision::type_object_raw(py));
+            let object = Bound::from_owned_ptr_or_err(py, start)?.cast_into_unchecked::<Decision>();
+            let value = start.add(1).cast::<Decision>();
+            value.write(Decision(decision));
+            debug_assert!(ptr::eq(object.get(), value));
+            Ok(object)
+        }
     }
 }
 

@@ -59,6 +59,7 @@ impl Decisions {
 impl Decisions {
     fn list<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
         exit::protect_thread();
-        PyList::new(py, self.0.iter().copied().map(Decision))
+        let objects = self.0.iter().map(|decision| Decision::object(py, *decision));
+        PyList::new(py, objects.collect::<PyResult<Vec<_>>>()?)
     }
 }

@@ -17,7 +17,7 @@ pub(crate) fn init(py: Python<'_>) {
 /// Protects the current thread for the rest of its life, whenever it is inside a call of this module.
 ///
 /// Call it before anything that can run Python code: a method of an argument, an iterator, logging, a destructor, or an
-/// allocation that starts the garbage collector.
+/// allocation that starts the garbage collector, as that of any `#[pyclass]` can.
 #[inline]
 pub(crate) fn protect_thread() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]

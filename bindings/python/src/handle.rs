@@ -84,6 +84,7 @@ impl Handle {
     }
 
     fn _view(&self, policies: &Bound<'_, PyAny>) -> PyResult<Handle> {
+        exit::protect_thread();
         let (py, opened) = (policies.py(), self.opening.get()?);
         let view = opened.handle.with_policies(&policy::stack(policies)?).map_err(|error| raise_call(py, &error))?;
         Ok(Handle { opening: Opening::now(opened.with_handle(py, view)), views: self.views.clone_ref(py) })

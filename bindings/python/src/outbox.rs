@@ -13,7 +13,7 @@ use std::thread::{self, ThreadId};
 use tokio::sync::Semaphore;
 
 /// The job queue of one user-supplied store. A thread takes the jobs that it posted.
-#[pyclass(frozen, skip_from_py_object, name = "_Outbox", module = "ratelimit._ratelimit")]
+#[pyclass(frozen, name = "_Outbox", module = "ratelimit._ratelimit")]
 #[derive(Clone)]
 pub(crate) struct Outbox {
     state: Arc<Mutex<State>>,

@@ -1,7 +1,7 @@
 //! The `Policy` class.
 
 use crate::failure::{self, OrRaise, wrong_type};
-use crate::number;
+use crate::{exit, number};
 use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString};
@@ -34,6 +34,7 @@ impl Policy {
     #[new]
     #[pyo3(signature = (text, /))]
     fn new(text: &Bound<'_, PyAny>) -> PyResult<Policy> {
+        exit::protect_thread();
         let given = text.cast::<PyString>().map_err(|_| wrong_type("policy", text, "str"))?;
         given.to_string_lossy().parse().map(Policy).or_raise(text.py())
     }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The native side of one `SwapStore`. The jobs of async functions go to its outbox.
-#[pyclass(frozen, skip_from_py_object, name = "_Swaps", module = "ratelimit._ratelimit")]
+#[pyclass(frozen, name = "_Swaps", module = "ratelimit._ratelimit")]
 #[derive(Clone)]
 pub(crate) struct Swaps {
     outbox: Outbox,

@@ -11,9 +11,8 @@ pub struct Throttle {
 impl Throttle {
     /// Returns true to one caller, and then false until `interval_ms` have passed.
     #[inline]
-    #[allow(deprecated, reason = "`try_update` is newer than Rust 1.88")]
     pub fn allows(&self, now_ms: u64, interval_ms: u64) -> bool {
         let next = |due_ms| (now_ms >= due_ms).then_some(now_ms + interval_ms);
-        self.due_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
+        self.due_ms.try_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
     }
 }

@@ -48,7 +48,7 @@ impl Waiter {
     /// Joins the line, unless it is in it already.
     pub(super) fn join(&mut self) -> Result<(), WaitError> {
         let max_waiters = self.view.store().wide.settings().max_waiters;
-        if self.join_below(max_waiters as usize) { Ok(()) } else { Err(WaitError::TooManyWaiters { max_waiters }) }
+        self.join_below(max_waiters as usize).ok_or(WaitError::TooManyWaiters { max_waiters })
     }
 
     fn join_below(&mut self, max_waiters: usize) -> bool {

@@ -15,7 +15,7 @@ pub(super) fn distinct<'a>(quoted: impl Iterator<Item = &'a str>) -> Vec<Cow<'a,
         let mut number = 1;
         while is_used(&whole) {
             number += 1;
-            let open = name.strip_suffix('"').unwrap_or(name);
+            let open = name.trim_suffix('"');
             whole = Cow::Owned([open, "-", Decimal::of(number).as_str(), "\""].concat());
         }
         shown.push(whole);

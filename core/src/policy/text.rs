@@ -205,7 +205,7 @@ impl<'a> Part<'a> {
 
 /// Returns whether a word is a name or its plural, in any case.
 fn is_name(word: &str, name: &str) -> bool {
-    name.eq_ignore_ascii_case(word) || name.eq_ignore_ascii_case(word.strip_suffix(['s', 'S']).unwrap_or(word))
+    name.eq_ignore_ascii_case(word) || name.eq_ignore_ascii_case(word.trim_suffix(['s', 'S']))
 }
 
 fn unit_ms(word: &str) -> Option<u64> {

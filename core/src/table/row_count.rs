@@ -19,10 +19,9 @@ impl RowCount {
     }
 
     /// Reserves a slot if one is free.
-    #[allow(deprecated, reason = "`try_update` is newer than Rust 1.88")]
     pub(super) fn reserve(&self) -> bool {
         let next = |reserved| if reserved < self.max { Some(reserved + 1) } else { None };
-        self.reserved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
+        self.reserved.try_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
     }
 
     pub(super) fn release(&self, places: u64) {

@@ -23,10 +23,14 @@ def test_a_decision_is_true_only_if_it_is_allowed() -> None:
 
 
 def test_the_garbage_collector_does_not_track_decisions() -> None:
-    """A decision has only numbers, so it is in no cycle. Tracking would cost a quarter more memory and 4 ns each. A
-    pyo3 that tracks objects without `__traverse__` would bring that back."""
+    """A decision has only numbers, so it is in no cycle. Tracking would slow down checks and collections."""
     assert [gc.is_tracked(one) for one in ALL] == [False] * 4
     assert not any(map(gc.is_tracked, LIMITER.check_many(["ada", "bob"])))
+
+
+def test_a_decision_has_no_state_besides_its_header_and_its_value() -> None:
+    """`Decision::object` writes only those, so a pyo3 that adds a field would leave it uninitialized."""
+    assert Decision.__basicsize__ == object.__basicsize__ + 48
 
 
 def test_seconds_are_milliseconds_divided_by_1000() -> None:

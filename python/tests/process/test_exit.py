@@ -9,7 +9,7 @@ import pytest
 from interpreter import said
 
 PROGRAM = """
-    import _thread, logging, sys, threading, time, uuid, weakref
+    import _thread, gc, logging, sys, threading, time, uuid, weakref
     import greenlet, ratelimit
     from ratelimit import *
 
@@ -32,6 +32,13 @@ PROGRAM = """
 
     def staying(method, *bases):
         return type("Staying", bases, {{method: stay}})
+
+    def stay_in_a_collection(create):
+        gc.collect()
+        gc.callbacks.append(stay)
+        kept = []
+        while True:
+            kept.append(create())
 
     class SlowExit:
         def __del__(self, sleep=time.sleep):
@@ -67,6 +74,10 @@ PROGRAM = """
         "shared('5/day', name='a', store=redis_through(stay)).check('ada')",
         "limits(clock=stay)",
         "limiter.check_many(stay_below(100) for _ in 'a')",
+        "stay_in_a_collection(lambda: limiter.check('ada'))",
+        "stay_in_a_collection(lambda: limiter.peek('ada'))",
+        "stay_in_a_collection(lambda: Policy('5/day'))",
+        "stay_in_a_collection(ManualClock)",
     ],
 )
 def test_a_daemon_thread_below_the_native_module_does_not_abort_the_exit(call: str) -> None:

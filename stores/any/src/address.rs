@@ -60,7 +60,7 @@ impl StoreUrl {
             "memory" if rest.is_empty() => Ok(StoreUrl::Memory),
             "memory" => invalid("has text after memory://"),
             "file" if !HAS_FILE_STORE => Err(OpenError::UnsupportedSystem),
-            "file" => match percent_decode_str(rest.strip_prefix("localhost").unwrap_or(rest)).decode_utf8() {
+            "file" => match percent_decode_str(rest.trim_prefix("localhost")).decode_utf8() {
                 Ok(_) if rest.contains('?') => invalid(&format!("is {text:?}, but a folder has no options")),
                 Ok(path) if path.starts_with('/') => Ok(StoreUrl::Folder(PathBuf::from(&*path))),
                 _ => {

@@ -87,7 +87,7 @@ impl PostgresBackend {
             let keys = rows.iter().map(|row| row.bytes(0)).collect::<io::Result<Vec<_>>>().map_err(failure)?;
             let reset = |name: Vec<u8>| {
                 // Lease IDs can outlast their key's record, and only that key's lock protects them.
-                let key = RowKey::new(name.strip_suffix(IDS_SUFFIX).unwrap_or(&name));
+                let key = RowKey::new(name.trim_suffix(IDS_SUFFIX));
                 self.start(Query::Apply(Operation::Reset(())), Some(key), times)
             };
             try_join_all(keys.into_iter().map(reset)).await?;

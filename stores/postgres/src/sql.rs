@@ -173,7 +173,7 @@ pub(crate) fn write(message: &mut Message, rows: &[(&str, StoredRow)]) {
 
 /// Reads the next records of a limiter. The prefix ends with a colon, so no key of it reaches the semicolon.
 pub(crate) fn page(prefix: &str, after: &[u8], rows: usize) -> String {
-    let end = [prefix.strip_suffix(':').unwrap_or(prefix), ";"].concat();
+    let end = [prefix.trim_suffix(':'), ";"].concat();
     let (after, end) = (bytea(&hex(after)), bytea(&hex(end.as_bytes())));
     format!("{RECORDS} WHERE key > {after} AND key < {end} ORDER BY key LIMIT {rows}; SELECT {NOW_MS}")
 }

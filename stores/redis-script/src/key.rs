@@ -25,7 +25,7 @@ pub fn name(prefix: &str, key: KeyRef<'_>) -> Vec<u8> {
 
 /// Returns the [kind](StoredKey::kind) of the identity in a Redis key, and its bytes or its digest in hexadecimal.
 pub fn parse<'a>(prefix: &str, name: &'a [u8]) -> Option<(u8, &'a [u8])> {
-    let rest = name.strip_prefix(prefix.as_bytes())?.strip_suffix(b"}")?;
+    let rest = name.strip_circumfix(prefix.as_bytes(), b"}")?;
     (0..).zip(KINDS).find_map(|(kind, start)| Some((kind, rest.strip_prefix(start.as_bytes())?)))
 }
 

@@ -78,7 +78,7 @@ fn exports(lib: &str) -> BTreeMap<String, String> {
     let modules = lib.split(';').filter_map(|item| item.rsplit_once("mod ")).map(|(_, name)| name.to_owned());
     let mut exports: BTreeMap<String, String> = modules.map(|name| (name.clone(), name)).collect();
     for path in rust::paths(stream, &[]) {
-        let segments = path.segments.strip_prefix(&["crate".to_owned()]).unwrap_or(&path.segments);
+        let segments = path.segments.trim_prefix(&["crate".to_owned()]);
         if let [module, .., name] = segments {
             exports.insert(name.clone(), module.clone());
         }

@@ -48,7 +48,7 @@ impl Database {
     /// Changes a value as a process outside the simulation would. It writes a tombstone, so no decision changes.
     pub(super) fn write_as_rival(&mut self, key: &str, records: &Records, now_ms: u64) {
         let (text, expires_at_ms) = self.0.entry(key.into()).or_insert_with(|| (Value::default().encode(), 0));
-        let mut value = Value::decode(Some(text.as_str()).filter(|_| now_ms < *expires_at_ms));
+        let mut value = Value::decode((now_ms < *expires_at_ms).then_some(text.as_str()));
         value.apply(records, Query::Lease { key: (), id: LeaseId([0; 12]), action: LeaseAction::Bury }, now_ms);
         *text = value.encode();
         *expires_at_ms = value.ends_ms(records).max(*expires_at_ms);

@@ -27,7 +27,7 @@ pub(crate) struct LogContext<'a> {
 }
 
 /// The grants of a record. Only one written for a version 1 file can exceed the inline capacity.
-pub(crate) type GrantBuffer = SmallVec<[Grant; SHORT + 1]>;
+pub(crate) type GrantBuffer = SmallVec<Grant, { SHORT + 1 }>;
 
 #[derive(Default)]
 pub(crate) struct Grants<'a> {

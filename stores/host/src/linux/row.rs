@@ -112,7 +112,7 @@ impl Row<'_, '_> {
         self.record.clear();
         if trees > 0 {
             self.record.push(WITH_TREES + trees);
-            (0..trees).for_each(|_| self.record.extend_from_slice(&[0; TREE_BYTES]));
+            (0..trees).for_each(|_| self.record.extend_from_slice_copy(&[0; TREE_BYTES]));
         }
         self.state.write(|byte| self.record.push(byte));
     }

@@ -17,7 +17,7 @@ use smallvec::SmallVec;
 use std::sync::atomic::{AtomicU32, Ordering, compiler_fence};
 
 /// The serialized state of a key. Only one written for a version 1 file can exceed the inline capacity.
-pub(crate) type Record = SmallVec<[u8; 1024]>;
+pub(crate) type Record = SmallVec<u8, 1024>;
 
 /// Slots that stay free, because a change takes its new slots before it frees the old ones.
 pub(crate) const RESERVE: u32 = 64;
@@ -128,10 +128,10 @@ impl Table<'_> {
         let (mut more, length) = (slot.more as usize, slot.length as usize);
         record.clear();
         let content = &slot.bytes[slot.key().len()..];
-        record.extend_from_slice(&content[..length.min(content.len())]);
+        record.extend_from_slice_copy(&content[..length.min(content.len())]);
         while record.len() < length {
             let part = self.slots.get(more).filter(|part| part.content == PART && part.next as usize == at)?;
-            record.extend_from_slice(&part.bytes[..(length - record.len()).min(CONTENT)]);
+            record.extend_from_slice_copy(&part.bytes[..(length - record.len()).min(CONTENT)]);
             more = part.more as usize;
             // The parts of one record are different slots, so there are never more bytes than this.
             if record.len() > self.slots.len() * CONTENT {

@@ -45,7 +45,7 @@ fn levels(positions: &Range<u64>) -> u32 {
         return 0;
     }
     let different = (positions.start ^ (positions.end - 1)) >> bits(0);
-    1 + (u64::BITS - different.leading_zeros()).div_ceil(CHILDREN.ilog2())
+    1 + different.bit_width().div_ceil(CHILDREN.ilog2())
 }
 
 /// Returns how many slots a tree of these positions takes.

@@ -71,7 +71,7 @@ impl Header {
             Header::KubernetesCri => {
                 let (stream, rest) = word(timestamp(line)?)?;
                 let (tag, rest) = word(rest)?;
-                Some(rest).filter(|_| matches!((stream, tag), (b"stdout" | b"stderr", b"F" | b"P")))
+                matches!((stream, tag), (b"stdout" | b"stderr", b"F" | b"P")).then_some(rest)
             }
             Header::Timestamp => timestamp(line),
             Header::JsonMember => {

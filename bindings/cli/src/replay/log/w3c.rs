@@ -70,7 +70,7 @@ fn values(mut line: &[u8]) -> Vec<&[u8]> {
             _ => line.split_at(memchr(b' ', line).unwrap_or(line.len())),
         };
         values.push(value);
-        line = rest.strip_prefix(b"\"").unwrap_or(rest).trim_ascii_start();
+        line = rest.trim_prefix(b"\"").trim_ascii_start();
     }
     values
 }

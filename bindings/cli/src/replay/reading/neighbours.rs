@@ -48,7 +48,8 @@ fn apart(time_ms: u64, others_ms: &[u64]) -> bool {
 pub(crate) fn are_unsorted(times_ms: impl Iterator<Item = u64>, far_ahead: &[usize]) -> bool {
     let others = times_ms.enumerate().filter(|(at, _)| far_ahead.binary_search(at).is_err());
     let others_ms: Vec<u64> = others.map(|(_, time_ms)| time_ms).collect();
-    others_ms.first() > others_ms.last() || others_ms.windows(2).any(|pair| pair[0] > pair[1] + FAR_MS)
+    others_ms.first() > others_ms.last()
+        || others_ms.array_windows().any(|&[earlier_ms, later_ms]| earlier_ms > later_ms + FAR_MS)
 }
 
 #[cfg(test)]

@@ -120,7 +120,7 @@ impl<'a> Parser<'a> {
     pub(crate) fn line(&mut self, line: &Line<'_>, number: u64) -> Result<(), Failure> {
         let Line::Bytes(bytes) = line else { return self.log.reject_line(number, &Fault::TooLong(LONGEST_LINE), b"") };
         // A file can consist of several, each with a byte order mark.
-        let bytes = &*text::without_colours(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes));
+        let bytes = &*text::without_colours(bytes.trim_prefix(b"\xef\xbb\xbf"));
         let Some(table) = &mut self.table else {
             return match self.log_line(bytes, number) {
                 Ok(()) => Ok(()),

@@ -28,7 +28,7 @@ pub(crate) fn of_client<'a>(line: &'a [u8], format: Format, client: &[u8]) -> Op
             return None;
         }
         let word = client.split(|byte| *byte == b' ').next()?;
-        Some(end_in_word(word.strip_suffix(b",").unwrap_or(word), client)? + memmem::find(front, word)?)
+        Some(end_in_word(word.trim_suffix(b","), client)? + memmem::find(front, word)?)
     })?;
     Some(&front[..end])
 }
