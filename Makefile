@@ -51,7 +51,7 @@ test: ## Test the core, C, Python, JavaScript and the Redis store
 	@$(RUN) test
 
 test-all: ## Run every test
-	@$(RUN) test test-newest test-rest test-burst
+	@$(RUN) test test-python-newest test-rest test-burst
 
 test-manual: ## Run every test and check that reads a page of the manual
 
@@ -102,8 +102,8 @@ test-recovery: ## Overload and stall each remote store, and print how it recover
 	@cat "$(TARGET)/recovery.md"
 
 # Make has a default for AS, the name of the assembler.
-test-fresh: ## Follow the README in a new, minimal Debian, optionally with AS=root or RUST=debian. Needs root and debootstrap
-	@tests/fresh/run.sh "$(if $(filter default,$(origin AS)),user,$(AS))" "$(or $(RUST),rustup)"
+test-fresh: ## Follow the README in a new, minimal Debian, optionally with AS=root. Needs root and debootstrap
+	@tests/fresh/run.sh "$(if $(filter default,$(origin AS)),user,$(AS))"
 
 release-check: ## Build and pack the release artifacts, and test them. Publishes nothing
 	@RELEASE=yes $(RUN) release-check
@@ -118,9 +118,7 @@ test-javascript: ## The npm package in Node.js, as a native addon and as WebAsse
 
 ##@ What `make test-all` adds
 
-test-newest: ## Both of these
 test-python-newest: ## `make test-python` with the same wheel on the newest stable Python
-test-javascript-newest: ## `make test-javascript` with the same package on the newest Node.js LTS
 test-rest: ## All of the following
 test-rust: ## `cargo test` with all seeds: every crate's tests, the simulations, and the Rust examples in the manual
 test-rust-slow: ## The Rust tests that are marked as slow

@@ -13,26 +13,33 @@ updates:
   - package-ecosystem: cargo
     directory: /
     schedule: { interval: monthly }
-    # The manifests have the minimum versions for users, and exact ones with their reasons.
-    versioning-strategy: lockfile-only
     allow:
       - dependency-type: all
+    ignore:
+      # It must be the version in postgres-protocol's API.
+      - dependency-name: fallible-iterator
     groups:
       crates: { patterns: ["*"] }
 
   - package-ecosystem: pip
-    directories: [/benches, /node/build, /site, /tests/peers/python]
+    directories: [/benches, /benches/instructions, /node/build, /site]
     schedule: { interval: monthly }
     groups:
       python: { patterns: ["*"] }
 
   - package-ecosystem: npm
     directories:
-      [/benches/javascript, /node/build, /node/test, /node/test/packaging, /node/test/runtimes, /site,
+      [/benches/javascript, /node/build, /node/test, /node/test/packaging, /node/test/runtimes,
        /tests/databases, /tests/logins, /tests/peers/javascript]
     schedule: { interval: monthly }
-    ignore:
-      # Major versions are held for Node.js 20, Express 4 and TypeDoc. `make test-latest` covers newer frameworks.
-      - { dependency-name: "*", update-types: ["version-update:semver-major"] }
     groups:
       javascript: { patterns: ["*"] }
+
+  - package-ecosystem: npm
+    directory: /site
+    schedule: { interval: monthly }
+    ignore:
+      # TypeDoc needs the compiler API of TypeScript 6.
+      - { dependency-name: typescript, versions: [">=7"] }
+    groups:
+      site: { patterns: ["*"] }

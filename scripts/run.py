@@ -210,6 +210,10 @@ def main(arguments: list[str]) -> int:
         run.results = {name: Result("ok", "as it was") for name in run.plan(names) if run.known[name].is_build}
     begun = time.monotonic()
     tools.install(run.tools_of(names))
+    missing = [f"missing: {line}" for line in tools.advice(run.tools_of(names))]
+    # The summary repeats these, but only after the builds that can run.
+    for line in missing:
+        print(line, flush=True)
     run.run(names)
     minutes, seconds = divmod(round(time.monotonic() - begun), 60)
     duration = f"make {' '.join(asked)}: {minutes} min {seconds} s"
@@ -217,7 +221,7 @@ def main(arguments: list[str]) -> int:
     # Who asks for one step wants that one.
     is_strict = bool(os.environ.get("CI")) or all(state == "not run" for state in states)
     lines, passed, failed = run.summary(is_strict)
-    lines += [f"missing: {line}" for line in tools.advice(run.tools_of(names))]
+    lines += missing
     again = [name for name, result in run.results.items() if result.state == "FAILED"]
     if os.environ.get("CI"):
         # A CI service may keep only the end of the output, and none of target/logs.

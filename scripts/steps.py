@@ -30,17 +30,18 @@ from recipes import (
     venv,
     with_latest,
 )
-from tools import NPM_BUILD, ROOT
+from tools import ROOT
 
+NPM_BUILD = "node node/build/main.mjs"
 NO_STD = "--locked --package ratelimit-core --no-default-features"
 XTASK = '"$RATELIMIT_BUILT/xtask"'
-BIOME = "npm exec --yes -- @biomejs/biome@2.6.8"
+BIOME = "npm exec --yes -- @biomejs/biome@2.6.13"
 RUFF = '"$BIN/ruff" --quiet --config pyproject.toml'
 PYTHON_SOURCES = " ".join([".", *sorted({f"../examples/{file.parent.name}" for file in ROOT.glob("examples/*/*.py")})])
 CARGO_ABOUT = "0.9.3"
 # Another version of cargo-about on the PATH could select other texts.
 LICENSES = f'PATH="{tools.UNPACKED}/usr/bin:$PATH" "$PYTHON" scripts/licenses.py'
-LAST_RELEASE = "4b42608"
+LAST_RELEASE = "ed6f2f7"
 WHEELS = '"$CARGO_TARGET_DIR/python/wheel"'
 INSTALL_WHEEL = f'"$BIN/python" -m pip install --quiet --force-reinstall --no-deps {WHEELS}/*.whl'
 
@@ -200,10 +201,9 @@ REST = {
         NO_EXTRA_CAS + '"$BIN/python" tests/leases/run.py $ARGS', "cc redis-server postgresql", "build-wheel build-npm"
     ),
     "test-databases": Step(
-        f'{NO_EXTRA_CAS}export NODE_WITH_SQLITE="$({{ {tools.NODE_WITH_SQLITE}; }} 2>/dev/null)"\n'
-        + pytest("../tests/databases -m 'not mongodb'"),
+        NO_EXTRA_CAS + pytest("../tests/databases -m 'not mongodb'"),
         "build-wheel build-venv-all build-npm build-databases",
-        "mariadbd memcached node-sqlite",
+        "mariadbd memcached",
     ),
     "test-proxies": Step(
         NO_EXTRA_CAS + pytest("../tests/proxies -m 'not other_proxies'"),
@@ -277,16 +277,13 @@ REST = {
     ),
 }
 
-# A new runtime can fail these without any change here, so no publishing workflow waits for them.
+# A new runtime can fail this without any change here, so no publishing workflow waits for it.
 NEWEST = {
     "test-python-newest": Step(
         f'BIN="$CARGO_TARGET_DIR/python/newest/bin"; "$BIN/python" --version; {INSTALL_WHEEL}\n'
         + pytest(WITHOUT_PYTHON_WEB),
         "build-wheel build-newest-python",
         wants="redis-server openssl",
-    ),
-    "test-javascript-newest": Step(
-        f'export PATH="{tools.NEWEST_NODE_BIN}:$PATH"; node --version\n' + node_test("fast"), "build-npm", "newest-node"
     ),
 }
 
@@ -498,7 +495,6 @@ MANUAL = [
 STEPS = {**BUILDS, **TEST, **REST, **NEWEST, **BURST, **PLATFORMS, **LATEST, **CHECK, **PACKAGES, "format": FORMAT}
 GROUPS = {
     "test": list(TEST),
-    "test-newest": list(NEWEST),
     "test-rest": list(REST),
     "test-manual": MANUAL,
     "test-burst": list(BURST),

@@ -109,6 +109,17 @@ class Runner(unittest.TestCase):
             ):
                 self.assertEqual(tools.packages("renamed"), expected)
 
+    def test_versions_are_compared_as_numbers(self) -> None:
+        for report, minimum, is_enough in (
+            ("rustc 1.99.0 (20ddd0171 2026-11-25)", "1.100", False),
+            ("rustc 1.100.0 (20ddd0171 2026-11-25)", "1.100", True),
+            ("v24.30.0", "26", False),
+            ("v26.0.0", "26", True),
+            ("", "26", False),
+        ):
+            probe = tools.has_version(f"echo '{report}'", minimum)
+            self.assertEqual(tools.shell(probe).returncode == 0, is_enough, report)
+
     def test_an_old_python_and_windows_are_told_what_to_use(self) -> None:
         script = str(tools.ROOT / "scripts/run.py")
         for patch, advice in (
@@ -120,7 +131,7 @@ class Runner(unittest.TestCase):
 
     def test_make_lists_every_test_and_every_tool_is_known(self) -> None:
         listed = re.findall(r"^(test-[a-z-]+): ##", (tools.ROOT / "Makefile").read_text(), re.MULTILINE)
-        groups = ["test-all", "test-newest", "test-rest", "test-burst", "test-platforms", "test-manual"]
+        groups = ["test-all", "test-rest", "test-burst", "test-platforms", "test-manual"]
         others = [*groups, "test-recovery", "test-fresh"]
         self.assertEqual(
             set(listed), {*steps.TEST, *steps.REST, *steps.NEWEST, *steps.BURST, *steps.PLATFORMS, *others}

@@ -2,7 +2,9 @@
 
 import datetime
 import functools
+import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -13,7 +15,6 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 UNPACKED = TARGET / "tools"
-NPM_BUILD = "node node/build/main.mjs"
 
 
 @dataclass(frozen=True)
@@ -44,6 +45,12 @@ def rust_targets(*targets: str) -> Tool:
     return Tool(probe=" && ".join(probes), rustup=f"target add {' '.join(targets)}")
 
 
+def has_version(program: str, minimum: str) -> str:
+    """Returns a command that succeeds if the program's version is at least `minimum`."""
+    version = f"{program} --version | grep -Eo '[0-9]+[.][0-9.]+' | head -n 1"
+    return f'''printf '%s\\n' {minimum} "$({version})" | sort -C -V'''
+
+
 def newest_node_lts(today: datetime.date) -> int:
     """From Node.js 26 on, a major version has the number of its year, and becomes LTS in that October."""
     year = today.year if today.month > 10 else today.year - 1
@@ -54,15 +61,10 @@ def newest_node_lts(today: datetime.date) -> int:
 JAVA = """maven libjna-java libjakarta-servlet-api-java libgoogle-gson-java junit5 libtomcat10-embed-java
     libtomcat10-java libsurefire-java libmaven-compiler-plugin-java libmaven-resources-plugin-java
     libmaven-jar-plugin-java libmaven-install-plugin-java libjackson2-databind-java"""
-DEBIAN_RUST = "rustc-web cargo-web rust-web-src lld-19"
-NEW_NODE = "node -e 'const [a, b] = process.versions.node.split(`.`); process.exit(a * 1000 + +b < 20019 ? 1 : 0)'"
-# Prints the path of a Node.js that has node:sqlite.
-NODE_WITH_SQLITE = " || ".join(
-    f'"{node}" --require node:sqlite --print process.execPath' for node in ("node", UNPACKED / "node-sqlite/bin/node")
-)
+RUST_MINIMUM = re.findall(r'(?m)^rust-version = "(.+)"', (ROOT / "Cargo.toml").read_text("utf-8"))[0]
+NODE_MINIMUM = json.loads((ROOT / "package.json").read_text("utf-8"))["engines"]["node"].removeprefix(">=")
 NEWEST_PYTHON = UNPACKED / "newest-python/bin/python"
 NODE_LTS = newest_node_lts(datetime.date.today())
-NEWEST_NODE_BIN = UNPACKED / "newest-node/bin"
 JDK_21 = UNPACKED / "jdk21"
 HAS_POSTGRES = "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb"
 SANITIZES = "echo 'int main(void) { return 0; }' | clang -fsanitize=address,undefined -x c - -o /dev/null"
@@ -71,7 +73,10 @@ CONDA_CREATE = "micromamba create --quiet --yes --override-channels --channel co
 TOOLS = {
     "actionlint": Tool(brew="actionlint", conda="actionlint=1.7.12", advice="actionlint, or micromamba to install it"),
     "caddy": Tool("caddy", "caddy"),
-    "cargo": Tool(advice="Rust from https://rustup.rs"),
+    "cargo": Tool(
+        probe=has_version("rustc", RUST_MINIMUM) + " && command -v cargo",
+        advice=f"Rust {RUST_MINIMUM} or later from https://rustup.rs",
+    ),
     "cc": Tool("build-essential", probe="command -v cc && command -v c++", advice="a compiler for C and C++"),
     "chromium": Tool("chromium", probe="ls /usr/bin | grep -E '^(chromium|google-chrome)'"),
     "clang": Tool("clang libclang-rt-dev", probe=SANITIZES),
@@ -103,15 +108,13 @@ TOOLS = {
     "mingw": Tool("gcc-mingw-w64-x86-64-win32", probe="command -v x86_64-w64-mingw32-gcc"),
     "mongod": Tool(conda="mongodb=8", advice="MongoDB, or micromamba to install it"),
     "musl-gcc": Tool("musl-tools"),
-    "newest-node": Tool(
-        probe=f'"{NEWEST_NODE_BIN}/node" --version | grep -F v{NODE_LTS}.',
-        conda=f"nodejs={NODE_LTS}",
-        advice="micromamba, to install Node.js",
-    ),
     "newest-python": Tool(probe=f'ls "{NEWEST_PYTHON}"', conda="python", advice="micromamba, to install Python"),
     "nginx": Tool("nginx", "nginx"),
-    "node": Tool("", "node", f"{NEW_NODE} && command -v npm", advice="Node.js 20.19 or later from https://nodejs.org"),
-    "node-sqlite": Tool(probe=NODE_WITH_SQLITE, conda="nodejs=24", advice="Node.js 22.13, or micromamba to install it"),
+    "node": Tool(
+        brew="node",
+        probe=f"{has_version('node', NODE_MINIMUM)} && command -v npm",
+        advice=f"Node.js {NODE_MINIMUM} or later from https://nodejs.org",
+    ),
     "nutcracker": Tool("nutcracker", "nutcracker"),
     "openssl": Tool("openssl", "openssl"),
     "pgbouncer": Tool("pgbouncer", "pgbouncer"),
@@ -131,8 +134,8 @@ TOOLS = {
     "valgrind": Tool("valgrind"),
     "valkey-server": Tool("valkey-server", "valkey"),
     "venv": Tool("python3-venv", probe='"$PYTHON" -c "import ensurepip"'),
-    "wasi": Tool("", "", f"{NPM_BUILD} wasi --probe", "target add wasm32-wasip1"),
-    "wasm": Tool(DEBIAN_RUST, "", f"{NPM_BUILD} wasm --probe", "target add wasm32-unknown-unknown"),
+    "wasi": rust_targets("wasm32-wasip1"),
+    "wasm": rust_targets("wasm32-unknown-unknown"),
     "wasm-opt": Tool("binaryen", "binaryen"),
     "wine": Tool("wine wine64"),
 }

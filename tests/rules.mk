@@ -1,5 +1,4 @@
 CORE := --package ratelimit-core
-MSRV := $(shell sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
 HOST = $(shell rustc -vV | sed -n 's/^host: //p')
 MUTANTS := 27.1.0
 INSTALL_MUTANTS = $(CARGO) mutants --version 2>/dev/null | grep -q ' $(MUTANTS)$$' || $(CARGO) install --locked cargo-mutants@$(MUTANTS)
@@ -49,14 +48,6 @@ tsan: ## Run the tests with threads under ThreadSanitizer
 test-latest: ## Test the middleware and clients with the newest frameworks, Python and Node.js LTS
 	@CI=true $(RUN) $@
 
-msrv: ## Build with the oldest supported Rust
-	@if rustup toolchain install $(MSRV) --profile minimal --no-self-update; then \
-		set -x; \
-		$(CARGO) +$(MSRV) check --locked --target-dir $(TARGET)/msrv $(CORE) --package ratelimit-cli --package ratelimit-c \
-			--package ratelimit-node --package ratelimit-tower && \
-		$(CARGO) +$(MSRV) check --locked --target-dir $(TARGET)/msrv $(CORE) --no-default-features --features serde; \
-	else echo "msrv: NOT CHECKED, rustup could not get Rust $(MSRV) here" >&2; exit 1; fi
-
 host-kills: ## Kill 1,000 processes that share a limit, and check that nothing is lost
 	$(CARGO) test --locked --release --package ratelimit-host --test host -- --ignored --nocapture a_thousand
 
@@ -78,4 +69,4 @@ search-web: build-venv-all build-wheel build-npm build-c build-examples ## Send 
 soak: build-wheel ## Pause and kill stores and processes, then recycle 1,000 workers. Eight minutes; SOAK=--help lists the options
 	$(TARGET)/python/venv/bin/python tests/soak/soak.py $(SOAK)
 
-.PHONY: search-web soak mutants mutants-driver fuzz miri tsan test-latest msrv host-kills simulate simulate-overload simulate-cluster
+.PHONY: search-web soak mutants mutants-driver fuzz miri tsan test-latest host-kills simulate simulate-overload simulate-cluster

@@ -1,5 +1,5 @@
 # Runs the tests for every push and pull request, and before a release.
-# It leaves out the steps that need an idle machine, which a shared runner is not, and those on the newest Python and Node.js.
+# It leaves out the steps that need an idle machine, which a shared runner is not, and the one on the newest Python.
 name: test
 
 on:
@@ -34,7 +34,7 @@ jobs:
       - if: inputs.for-release
         uses: ./.github/actions/pin-rust
       - uses: actions/setup-node@v7
-        with: { node-version: "20" }
+        with: { node-version: "26" }
       - uses: actions/setup-python@v7
         with: { python-version: "3.13" }
       - uses: Swatinem/rust-cache@v2
@@ -65,7 +65,7 @@ jobs:
       - if: inputs.for-release
         uses: ./.github/actions/pin-rust
       - uses: actions/setup-node@v7
-        with: { node-version: "20" }
+        with: { node-version: "26" }
       - uses: actions/setup-python@v7
         with: { python-version: "3.13" }
       - uses: Swatinem/rust-cache@v2
@@ -85,12 +85,12 @@ jobs:
   # The tests of other languages use Debian's packages. The version of Rust is fixed, because each one adds lints.
   rest:
     runs-on: ubuntu-24.04
-    container: { image: "rust:1.95-bookworm", options: --init --shm-size 1g }
+    container: { image: "rust:1.100-bookworm", options: --init --shm-size 1g }
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: "20" }
+        with: { node-version: "26" }
       # It installs actionlint, which Debian lacks.
       - uses: mamba-org/setup-micromamba@v3
       - run: git config --global --add safe.directory "$PWD"

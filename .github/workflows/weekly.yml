@@ -1,4 +1,4 @@
-# Finds what the pinned versions and seeds hide: breakage by new frameworks and runtimes, rare cases, and code that needs a newer Rust.
+# Finds what the pinned versions and seeds hide: breakage by new frameworks and runtimes, and rare cases.
 name: weekly
 
 on:
@@ -17,7 +17,7 @@ jobs:
       - uses: actions/checkout@v7
       # This one builds the package. The tests get their runtimes from micromamba.
       - uses: actions/setup-node@v7
-        with: { node-version: "20" }
+        with: { node-version: "26" }
       - uses: mamba-org/setup-micromamba@v3
       - run: make tools FOR=test-latest
       - run: make test-latest
@@ -33,7 +33,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
-        with: { node-version: "20" }
+        with: { node-version: "26" }
       - run: make tools FOR="$TESTS"
       - run: |
           export SEEDS=200 RATELIMIT_SEED=$SRANDOM PROPTEST_RNG_SEED=$SRANDOM
@@ -47,10 +47,3 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@v7
         with: { name: logs-seeds, path: target/logs }
-
-  msrv:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v7
-      - run: make msrv

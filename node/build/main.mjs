@@ -6,11 +6,12 @@ import { buildAddon, buildForOldGlibc, libraryName, requireOldGlibc } from "./ad
 import { PLATFORMS, here, platformName, platformOf } from "./platforms.mjs";
 import { isPrepared, markPrepared } from "./prepared.mjs";
 import { publishRelease } from "./publish.mjs";
-import { addTarget, hasTarget, hostTarget, missingTarget } from "./rust.mjs";
+import { addTarget, missingTarget } from "./rust.mjs";
 import { stageAddon, stageCode, stagePackage } from "./stage.mjs";
 import { BuildError, empty, manifest, node, npm, root, target } from "./system.mjs";
 import { installTools, linkTestModules } from "./tools.mjs";
-import { CLI_TARGET, buildCli, buildModule, moduleToolchain } from "./wasm.mjs";
+import { requireNode, requireRust } from "./versions.mjs";
+import { CLI_TARGET, buildCli, buildModule } from "./wasm.mjs";
 
 const USAGE = `usage: node node/build/main.mjs COMMAND
 
@@ -31,7 +32,7 @@ Options of archive and addon:
   --addon FILE         use this library instead of building it
 
 Steps of scripts/steps.py:
-  wasm, wasi           build the WebAssembly module, or the CLI for WASI. --probe only looks for a compiler
+  wasm, wasi           build the WebAssembly module, or the CLI for WASI
   javascript           check the types, and build node/dist from the module
   tests                the same, then install it in node/test with the addon in RATELIMIT_BUILT
   test-archives        pack node/dist with that addon`;
@@ -40,7 +41,7 @@ const CLI = join(target, "wasm/command.wasm");
 const INSTALLED_FOR_TESTS = join(node, "test/node_modules", manifest.name);
 const TEST_ADDON = { platform: here, library: join(process.env.RATELIMIT_BUILT ?? join(target, "debug"), libraryName(here.os)) };
 
-/** @typedef {{ target?: string, addon?: string, probe?: boolean, "wait-s"?: string }} Options */
+/** @typedef {{ target?: string, addon?: string, "wait-s"?: string }} Options */
 
 /** @type {(options: Options) => import("./platforms.mjs").Platform} */
 function platformFor({ target: triple }) {
@@ -60,11 +61,11 @@ async function buildJavaScript(isChecked) {
 /** Builds all that is the same on every platform. */
 async function buildPortable() {
   // What can be missing fails before minutes of compiling.
-  hostTarget();
+  requireRust();
   installTools("build");
   buildModule();
   rmSync(CLI, { force: true });
-  // No Linux distribution packages this target, and the addon has the CLI too.
+  // The addon has the CLI too.
   if (addTarget(CLI_TARGET)) buildCli("wasm");
   else console.error(`${manifest.name}: the CLI will run only where the addon loads, because ${missingTarget(CLI_TARGET).message}`);
   await buildJavaScript(false);
@@ -129,8 +130,8 @@ const COMMANDS = {
     if (!/^\d+$/.test(seconds)) throw new BuildError(`--wait-s is "${seconds}", must be a number of seconds`);
     return publishRelease(directory, seconds * 1000);
   },
-  wasm: ({ probe }) => (probe ? process.exit(moduleToolchain() ? 0 : 1) : buildModule()),
-  wasi: ({ probe }) => (probe ? process.exit(hasTarget(CLI_TARGET) ? 0 : 1) : buildCli(process.env.RELEASE === "yes" ? "wasm" : "dev")),
+  wasm: buildModule,
+  wasi: () => buildCli(process.env.RELEASE === "yes" ? "wasm" : "dev"),
   javascript: () => buildJavaScript(true),
   async tests() {
     await buildJavaScript(true);
@@ -148,7 +149,8 @@ const COMMANDS = {
 };
 
 try {
-  const known = { target: { type: "string" }, addon: { type: "string" }, probe: { type: "boolean" }, "wait-s": { type: "string" } };
+  requireNode();
+  const known = { target: { type: "string" }, addon: { type: "string" }, "wait-s": { type: "string" } };
   const { values, positionals: [name, ...directories] } = parseArgs({ options: known, allowPositionals: true });
   const takesDirectory = ["archive", "addon", "package", "publish"].includes(name);
   if (!Object.hasOwn(COMMANDS, name) || directories.length !== Number(takesDirectory)) throw new BuildError(USAGE);

@@ -2,17 +2,20 @@
 import { existsSync } from "node:fs";
 import { BuildError, output } from "./system.mjs";
 
-/** @type {() => string} Returns the target that the toolchain builds for by default. Throws without Rust. */
-export function hostTarget() {
-  const host = output("cargo", "--version", "--verbose")?.match(/^host: (.*)/m)?.[1];
-  if (host === undefined) {
+/** @type {(name: "host" | "release") => string} Returns a field of cargo's version report. Throws without Rust. */
+export function versionField(name) {
+  const value = output("cargo", "--version", "--verbose")?.match(new RegExp(`^${name}: (.*)`, "m"))?.[1];
+  if (value === undefined) {
     throw new BuildError("building from source needs Rust, but `cargo --version` fails. Install Rust from https://rustup.rs and open a new terminal");
   }
-  return host;
+  return value;
 }
 
+/** @type {() => string} Returns the target that the toolchain builds for by default. */
+export const hostTarget = () => versionField("host");
+
 /** @type {(triple: string) => boolean} */
-export const hasTarget = (triple) => existsSync(output("rustc", "--print", "target-libdir", "--target", triple) ?? "");
+const hasTarget = (triple) => existsSync(output("rustc", "--print", "target-libdir", "--target", triple) ?? "");
 
 /** @type {(triple: string) => boolean} Installs a missing target with rustup. Returns whether the target is there now. */
 export function addTarget(triple) {

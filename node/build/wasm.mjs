@@ -1,43 +1,23 @@
 // Builds the WebAssembly into `target/wasm`.
-import { copyFileSync, existsSync, mkdirSync, readdirSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { addTarget, hasTarget, missingTarget } from "./rust.mjs";
+import { addTarget, missingTarget } from "./rust.mjs";
 import { output, root, run, target } from "./system.mjs";
 
-export const MODULE_TARGET = "wasm32-unknown-unknown";
+const MODULE_TARGET = "wasm32-unknown-unknown";
 export const CLI_TARGET = "wasm32-wasip1";
 
 const out = join(target, "wasm");
 
-/** @typedef {{ cargo: string[], directory: string, env: Record<string, string>, flags: string[] }} Toolchain */
-
-/** @type {Toolchain} Each compiler needs its own target directory. */
-const RUSTUP = { cargo: ["cargo"], directory: "wasm-rustup", env: {}, flags: [] };
-
-/** @type {Toolchain} Debian's rustc-web builds the standard library from source. Then a panic can be a trap: 0.5 kB less. */
-const DEBIAN = {
-  cargo: ["/usr/bin/cargo", "-Z", "build-std=core,alloc"],
-  directory: "wasm-debian",
-  env: { RUSTC: "/usr/bin/rustc", RUSTC_BOOTSTRAP: "1" },
-  flags: ["-Z unstable-options", "-C panic=immediate-abort", "-C linker=/usr/bin/wasm-ld-19"],
-};
-const DEBIAN_FILES = ["/usr/bin/cargo", "/usr/bin/rustc", "/usr/bin/wasm-ld-19", "/usr/lib/rustlib/src/rust/library/Cargo.toml"];
-
-/** @type {() => Toolchain | undefined} Returns an installed compiler for the module. WASM_TOOLCHAIN=debian forces Debian's. */
-export function moduleToolchain() {
-  if (process.env.WASM_TOOLCHAIN !== "debian" && hasTarget(MODULE_TARGET)) return RUSTUP;
-  return DEBIAN_FILES.every((file) => existsSync(file)) ? DEBIAN : undefined;
-}
-
 /**
- * Runs `cargo rustc`, and returns the directory of its output.
- * @type {(toolchain: Toolchain, triple: string, profile: string, args: string[], flags: string[]) => string}
+ * Runs `cargo rustc`, after adding the target if it is missing. Returns the directory of the output.
+ * @type {(triple: string, profile: string, args: string[], flags: string[]) => string}
  */
-function compile(toolchain, triple, profile, args, flags) {
-  const [cargo, ...first] = toolchain.cargo;
-  const directory = join(target, toolchain.directory);
-  const env = { ...toolchain.env, RUSTFLAGS: [...flags, ...toolchain.flags].join(" ") };
-  run(cargo, [...first, "rustc", "--locked", "--profile", profile, "--target", triple, "--target-dir", directory, ...args], { env });
+function compile(triple, profile, args, flags) {
+  if (!addTarget(triple)) throw missingTarget(triple);
+  // With its own target directory, this build does not wait for the lock of a native one.
+  const directory = join(target, "wasm-cargo");
+  run("cargo", ["rustc", "--locked", "--profile", profile, "--target", triple, "--target-dir", directory, ...args], { env: { RUSTFLAGS: flags.join(" ") } });
   mkdirSync(out, { recursive: true });
   return join(directory, triple, profile === "dev" ? "debug" : profile);
 }
@@ -56,8 +36,6 @@ function optimize(from, to, passes) {
 
 /** Writes ratelimit.wasm, its other parts, and the JavaScript and types of wasm-bindgen. */
 export function buildModule() {
-  const toolchain = moduleToolchain() ?? (addTarget(MODULE_TARGET) ? moduleToolchain() : undefined);
-  if (toolchain === undefined) throw missingTarget(MODULE_TARGET);
   // A check in the module is as fast at "z" as at "s". The CLI keeps "s".
   const small = 'profile.wasm.package.ratelimit-core.opt-level="z"';
   const args = ["--package", "ratelimit-wasm", "--config", small, "--", "-C", "link-arg=--emit-relocs"];
@@ -68,7 +46,7 @@ export function buildModule() {
   args.push(...["memcpy", "memmove", "memset"].map((kind) => `-Cllvm-args=-max-store-${kind}=2`));
   // Nothing recurses. Constants follow the stack, so a small one shortens their addresses.
   args.push("-Clink-arg=-zstack-size=131072");
-  const built = join(compile(toolchain, MODULE_TARGET, "wasm", args, flags), "ratelimit_wasm.wasm");
+  const built = join(compile(MODULE_TARGET, "wasm", args, flags), "ratelimit_wasm.wasm");
   const glue = ["--manifest-path", join(root, "bindings/wasm/glue/Cargo.toml"), "--target-dir", join(target, "wasm-glue")];
   /** @type {(...args: string[]) => void} */
   const runGlue = (...args) => run("cargo", ["run", "--quiet", "--locked", ...glue, "--", ...args], { env: { RUSTFLAGS: "" } });
@@ -80,8 +58,7 @@ export function buildModule() {
 
 /** @type {(profile: "dev" | "wasm") => void} Writes command.wasm, the CLI for WASI. */
 export function buildCli(profile) {
-  if (!addTarget(CLI_TARGET)) throw missingTarget(CLI_TARGET);
-  const built = join(compile(RUSTUP, CLI_TARGET, profile, ["--package", "ratelimit-cli", "--bin", "ratelimit"], []), "ratelimit.wasm");
+  const built = join(compile(CLI_TARGET, profile, ["--package", "ratelimit-cli", "--bin", "ratelimit"], []), "ratelimit.wasm");
   if (profile === "dev") copyFileSync(built, join(out, "command.wasm"));
   else optimize(built, join(out, "command.wasm"), ["-Oz"]);
 }

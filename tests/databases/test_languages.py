@@ -1,6 +1,5 @@
 """Python and Node.js share limits in one SQLite table, through sqlite_store.py and sqlite.mjs."""
 
-import os
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -20,7 +19,7 @@ def workers(sqlite: ModuleType) -> Iterator[list[Worker]]:
     (project / "node_modules").symlink_to(HERE.parents[1] / "node/test/node_modules")
     shutil.copy(HERE.parents[1] / "examples/own-database/sqlite.mjs", project)
     shutil.copy(HERE / "worker.mjs", project)
-    in_node = [os.environ["NODE_WITH_SQLITE"], "worker.mjs"]
+    in_node = ["node", "worker.mjs"]
     with processes.running(in_node, processes.in_python(sqlite), directory=project) as started:
         yield started
 

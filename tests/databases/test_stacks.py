@@ -74,7 +74,7 @@ def project(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
         connection.cursor().execute(f"CREATE DATABASE {database}")
         address = f"test@127.0.0.1:{os.environ['MARIADB_PORT']}/{database}"
         python_url, node_url = f"mysql+pymysql://{address}?ssl_disabled=true", f"mysql://{address}"
-    node = ["env", f"RATELIMIT_DATABASE_URL={node_url}", os.environ["NODE_WITH_SQLITE"]]
+    node = ["env", f"RATELIMIT_DATABASE_URL={node_url}", "node"]
     python = ["env", f"RATELIMIT_DATABASE_URL={python_url}", sys.executable]
     engine = create_engine(python_url)
     with processes.running(*[[*node, "call.mjs"], [*python, "call.py"]] * 2, directory=directory) as workers:

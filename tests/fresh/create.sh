@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
 # Creates the system and runs follow-readme.sh in it. run.sh calls this in new mount and PID namespaces.
 #
-#     create.sh DIRECTORY user|root rustup RUSTUP TOOLCHAIN
-#     create.sh DIRECTORY user|root debian
+#     create.sh DIRECTORY user|root RUSTUP TOOLCHAIN NODE NPM
 set -euo pipefail
-system=$1 account=$2 rust=$3 rustup=${4:-} toolchain=${5:-}
+system=$1 account=$2 rustup=$3 toolchain=$4 node=$5 npm=$6
 home=/home/$account
 umask 022
 
@@ -26,16 +25,15 @@ copy_rust() {
   inside HOME="$home" "$home/.cargo/bin/rustup" default "$name"
 }
 
-install_debian_rust() {
-  local mirror backports
-  read -r _ mirror _ <"$system/etc/apt/sources.list"
-  backports=$(sed -n 's/^VERSION_CODENAME=//p' "$system/usr/lib/os-release")-backports
-  echo "== Installing Rust from $backports"
-  echo "deb $mirror $backports main" >>"$system/etc/apt/sources.list"
-  inside apt-get update --quiet=2
-  # rust-llvm has the linker for WebAssembly.
-  inside apt-get install --quiet=2 --yes --no-install-recommends --target-release "$backports" \
-    rustc cargo rust-llvm libstd-rust-dev-wasm32 rust-clippy rustfmt >/dev/null
+# Debian's Node.js is too old. This copy is laid out like the archive from nodejs.org.
+copy_node() {
+  echo "== Copying Node.js"
+  local prefix=$system$home/.node
+  mkdir --parents "$prefix/bin" "$prefix/lib/node_modules"
+  cp --dereference "$node" "$prefix/bin/node"
+  cp --recursive "$(dirname "$(realpath "$npm")")/.." "$prefix/lib/node_modules/npm"
+  ln --symbolic ../lib/node_modules/npm/bin/npm-cli.js "$prefix/bin/npm"
+  ln --symbolic ../lib/node_modules/npm/bin/npx-cli.js "$prefix/bin/npx"
 }
 
 echo "== Creating a minimal Debian stable"
@@ -66,11 +64,8 @@ else
   echo "$account ALL=(ALL) NOPASSWD: ALL" >"$system/etc/sudoers.d/$account"
 fi
 
-if [ "$rust" = rustup ]; then
-  copy_rust
-else
-  install_debian_rust
-fi
+copy_rust
+copy_node
 
 echo "== Copying the last commit"
 git bundle create --quiet "$system$home/ratelimit.bundle" HEAD

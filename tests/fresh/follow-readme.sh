@@ -16,7 +16,9 @@ cd ratelimit
 echo "== make demo"
 make demo
 
-install_packages nodejs npm
+# `make demo` had no Node.js.
+PATH=$HOME/.node/bin:$PATH
+node --version
 # For root, `make test` installs its tools itself.
 if [ "$(id -u)" != 0 ]; then
   echo "== make tools"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # `make test-fresh`: creates a minimal Debian stable, and follows the README there with the last commit.
 #
-#     run.sh user|root rustup|debian
+#     run.sh user|root
 set -euo pipefail
 cd "$(dirname "$0")"
 
@@ -10,23 +10,20 @@ fail() {
   exit 1
 }
 
-account=${1:-} rust=${2:-}
+account=${1:-}
 [ "$account" = user ] || [ "$account" = root ] || fail "AS is \"$account\", must be user or root"
-[ "$rust" = rustup ] || [ "$rust" = debian ] || fail "RUST is \"$rust\", must be rustup or debian"
 [ "$(id -u)" = 0 ] || fail "needs root: run it with sudo"
 command -v debootstrap >/dev/null || fail "needs debootstrap: run apt-get install debootstrap"
 
-rustup='' toolchain=''
-if [ "$rust" = rustup ]; then
-  # Under sudo, Rust is on the PATH of the user who called it.
-  find_rust='command -v rustup && rustc --print sysroot'
-  if [ -n "${SUDO_USER:-}" ]; then
-    paths=$(su --login "$SUDO_USER" --command "$find_rust") || fail "needs Rust from https://rustup.rs, for $SUDO_USER"
-  else
-    paths=$(sh -c "$find_rust") || fail "needs Rust from https://rustup.rs"
-  fi
-  { read -r rustup; read -r toolchain; } < <(tail -n 2 <<<"$paths")
+# Under sudo, they are on the PATH of the user who called it.
+find_tools='command -v rustup && rustc --print sysroot && node --print process.execPath && command -v npm'
+needs='needs Rust from https://rustup.rs and Node.js from https://nodejs.org'
+if [ -n "${SUDO_USER:-}" ]; then
+  paths=$(su --login "$SUDO_USER" --command "$find_tools") || fail "$needs, for $SUDO_USER"
+else
+  paths=$(sh -c "$find_tools") || fail "$needs"
 fi
+mapfile -t tools < <(tail -n 4 <<<"$paths")
 
 # Only root can enter this directory. The system inside has a sudo that asks for no password.
 work=$(mktemp --directory --tmpdir="${TMPDIR:-/var/tmp}" ratelimit-fresh.XXXXXX)
@@ -51,6 +48,6 @@ trap clean_up EXIT
 
 # All processes of the PID namespace end with its first one, so no server outlives the run.
 unshare --mount --pid --fork --kill-child --mount-proc \
-  ./create.sh "$system" "$account" "$rust" "$rustup" "$toolchain" </dev/null &
+  ./create.sh "$system" "$account" "${tools[@]}" </dev/null &
 wait $!
-echo "test-fresh: passed as $account, with Rust from $rust"
+echo "test-fresh: passed as $account"

@@ -42,7 +42,7 @@ def windows_python() -> None:
 
 
 def windows_node() -> None:
-    node, out = conda("win-64", "nodejs=22") / "node.exe", empty(OUT / "windows-node")
+    node, out = conda("win-64", "nodejs=26") / "node.exe", empty(OUT / "windows-node")
     # napi-build links this library for MinGW. The addon imports nothing from it: it finds Node-API at runtime.
     stub = OUT / "libnode"
     stub.mkdir(exist_ok=True)

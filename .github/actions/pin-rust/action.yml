@@ -8,11 +8,5 @@ runs:
   steps:
     - shell: bash
       run: |
-        rustup toolchain install 1.95 --profile minimal --no-self-update
-        rustup default 1.95
-    # Before 1.98, Rust strips libraries in a way that macOS 27 cannot load: rust-lang/rust#157750.
-    - if: runner.os == 'macOS'
-      shell: bash
-      run: |
-        echo CARGO_PROFILE_RELEASE_STRIP=none >>"$GITHUB_ENV"
-        echo MATURIN_STRIP=false >>"$GITHUB_ENV"
+        rustup toolchain install 1.100 --profile minimal --no-self-update
+        rustup default 1.100

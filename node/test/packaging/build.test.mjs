@@ -34,6 +34,13 @@ test("without Rust the build says where to get it", () => {
   assert.match(failure(["archive", scratch], {}), /needs Rust.*rustup\.rs/);
 });
 
+test("an older Rust or Node.js is named before anything is built", () => {
+  assert.match(failure(["archive", scratch], { cargo: "echo release: 1.99.0" }), /Rust is 1\.99\.0, must be 1\.100 or later/);
+  const older = join(scratch, "older.cjs");
+  writeFileSync(older, 'Object.defineProperty(process.versions, "node", { value: "24.9.0" });');
+  assert.match(failure(["prepare"], {}, { NODE_OPTIONS: `--require "${older}"` }), /Node\.js is 24\.9\.0, must be 26 or later/);
+});
+
 test("a missing target is added with rustup, or named", () => {
   const rustc = `echo ${scratch}/added`;
   assert.match(failure(["wasi"], { rustc }), /Run `rustup target add wasm32-wasip1`/);

@@ -24,7 +24,7 @@ for (const tool of TOOLS.filter(which)) symlinkSync(which(tool), join(bin, tool)
 writeFileSync(join(bin, "cargo"), `#!/bin/sh\necho "$*" >>'${cargoLog}'\nexec '${which("cargo")}' "$@"\n`, { mode: 0o755 });
 
 // The steps' flags are for debug builds. A target directory of its own keeps this build from replacing their files.
-const { CARGO_BUILD_RUSTFLAGS, WASM_TOOLCHAIN, ...outer } = process.env;
+const { CARGO_BUILD_RUSTFLAGS, ...outer } = process.env;
 const env = { ...outer, PATH: bin, CARGO_TARGET_DIR: join(target, "npm-git"), GIT_CONFIG_PARAMETERS };
 const url = `git+${pathToFileURL(root)}#${output("git", "rev-parse", "HEAD")}`;
 mkdirSync(project);
