@@ -1,4 +1,4 @@
-// A store in SQLite, which all processes of one machine can share. node:sqlite needs Node.js 22.13, or Deno.
+// A store in SQLite, which all processes of one machine can share. It runs in Node.js and Deno.
 //
 //     const logins = shared("sliding 5/minute", { name: "login", store });
 import { DatabaseSync } from "node:sqlite";

@@ -1,7 +1,7 @@
 // An LLM gateway that limits each customer's tokens per month, requests per minute and open streams.
 // docs/guides/ai.md explains it, and has the same program for FastAPI.
 //
-// It needs Express 5, Redis and Node.js 22.18 or later. Save it as streams.mts, and run:
+// It needs Express 5 and Redis. Save it as streams.mts, and run:
 //     node streams.mts
 //     curl -iN 127.0.0.1:3000/chat -H 'x-api-key: key-of-acme' \
 //       -H 'content-type: application/json' -d '{"prompt": "say a word"}'

@@ -5,7 +5,6 @@ import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 
 const here = import.meta.dirname;
 const tools = createRequire(join(here, "../test/package.json"));
@@ -27,7 +26,7 @@ export async function buildPage(folder) {
   });
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   const [folder] = process.argv.slice(2);
   if (folder === undefined) throw new Error("usage: node build.mjs FOLDER");
   await buildPage(resolve(folder));

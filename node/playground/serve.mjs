@@ -4,7 +4,6 @@
 import { readFileSync, readdirSync } from "node:fs";
 import { createServer } from "node:http";
 import { extname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 
 const TYPES = { ".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml" };
 
@@ -21,7 +20,7 @@ export async function servePage(folder, port = 0) {
   return { server, url: `http://127.0.0.1:${server.address().port}/` };
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   const [folder, port = "0"] = process.argv.slice(2);
   const { url } = await servePage(folder, Number(port));
   console.log(`The page is at ${url} (Ctrl-C ends it).`);

@@ -33,7 +33,7 @@ if (files.length === 0) throw new Error(`${paths.join(", ")} has no file named *
 
 // With this variable Node.js takes three times as long to start, and the tests connect only to their own servers.
 delete process.env.NODE_EXTRA_CA_CERTS;
-// Node.js 20 applies the timeout to a whole file, which may build several applications while other steps run.
+// The timeout of a test includes its subtests, and it may build an application while other steps run.
 const timeoutMs = 2 * 1000 * Number(process.env.TEST_LIMIT_S || 300);
 // A burst test keeps the default deadline, so it must not compete for the CPU.
 const concurrency = files.some((file) => file.startsWith("burst")) ? 1 : 2;

@@ -2,18 +2,16 @@
 import type { Addon } from "./native.js";
 
 interface Tls {
-  /** Since Node.js 22.15. */
-  getCACertificates?(type: "bundled"): readonly string[];
-  readonly rootCertificates: readonly string[];
+  getCACertificates(type: "bundled"): readonly string[];
 }
 
-// Unlike an import, getBuiltinModule is invisible to bundlers. Node.js has it since 20.16.
-declare const process: { getBuiltinModule?(name: "node:tls"): Tls };
+// Unlike an import, getBuiltinModule is invisible to bundlers.
+declare const process: { getBuiltinModule(name: "node:tls"): Tls };
 
 /** Loading `node:tls` takes about 10 ms, so call this only if a store may use TLS. */
 export function trustRootsOfNode(addon: Addon): void {
-  const tls = process.getBuiltinModule?.("node:tls");
-  addon.trust((tls?.getCACertificates?.("bundled") ?? tls?.rootCertificates ?? []).join("\n"));
+  const tls = process.getBuiltinModule("node:tls");
+  addon.trust(tls.getCACertificates("bundled").join("\n"));
 }
 
 /** URLs that cannot use these CAs. A Redis URL with a query can, because `ssl=true` turns on TLS. */

@@ -7,7 +7,7 @@ const globals = globalThis as Codecs & { process?: { getBuiltinModule?(name: "ut
 function find<Name extends keyof Codecs>(name: Name): Codecs[Name] {
   const found = globals[name] ?? globals.process?.getBuiltinModule?.("util")[name];
   if (found !== undefined) return found;
-  throw new Error(`ratelimit-rs needs the global ${name}. Under jsdom, use Node.js 20.16 or later`);
+  throw new Error(`ratelimit-rs needs the global ${name}`);
 }
 
 export const TextDecoder = /* @__PURE__ */ find("TextDecoder");

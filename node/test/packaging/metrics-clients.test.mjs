@@ -58,8 +58,7 @@ for (const client of CLIENTS) {
     writePrograms(client);
     install(client);
     const options = { entryPoints: [join(folder, "main.mjs")], bundle: true, platform: "node" };
-    const banner = { js: "delete process.getBuiltinModule;" }; // Node.js has it only since 20.16.
-    await esbuild({ ...options, banner, outfile: join(folder, "external.mjs"), format: "esm", external: [client] });
+    await esbuild({ ...options, outfile: join(folder, "external.mjs"), format: "esm", external: [client] });
     await assertReports("external.mjs");
     await esbuild({ ...options, outfile: join(folder, "esbuild.cjs") });
     const output = { path: folder, filename: "webpack.cjs" };

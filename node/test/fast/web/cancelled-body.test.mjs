@@ -11,8 +11,8 @@ const key = () => "ada";
 const bytes = (text) => new TextEncoder().encode(text);
 const LARGE = "x".repeat(2 ** 24 + 1);
 
-/** A `Blob` of Node.js 24 takes a turn of the event loop for each of its parts. */
-function likeRecentBlob() {
+/** A `Blob` of Node.js takes a turn of the event loop for each of its parts. */
+function likeBlob() {
   const parts = [..."report"].map(bytes);
   async function pull(controller) {
     await nextTurn();
@@ -62,7 +62,7 @@ for (const style of Object.keys(STYLES)) {
         [bytes("report"), "report"],
         [new Blob(["re", "port"]), "report"],
         [ReadableStream.from(["re", "po", "rt"].map(bytes)), "report"],
-        [likeRecentBlob(), "report"],
+        [likeBlob(), "report"],
       ]) {
         const { text, inFlight } = await respond(style, event, body);
         assert.ok(text === expected, String(text).slice(0, 100));
