@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import Awaitable
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from ..._concurrency import Concurrency
 from ..._limiter import Limiter
@@ -85,12 +85,9 @@ async def check(
 
 async def check_without_lockout(limiter: AnyLimiter, key: Any, cost: int, can_wait: bool) -> Decision:
     """A lockout would let one burst stop a browser for long. `consume` with a timeout of 0 starts none."""
-    decision: Decision
     if limiter._lockout_ms:
-        decision = await query(limiter, "consume", can_wait, key, cost, timeout=0)
-    else:
-        decision = await query(limiter, "check", can_wait, key, cost)
-    return decision
+        return cast(Decision, await query(limiter, "consume", can_wait, key, cost, timeout=0))
+    return cast(Decision, await query(limiter, "check", can_wait, key, cost))
 
 
 async def ban_of(limiter: "AnyLimit", key: Any, can_wait: bool) -> Decision | None:
