@@ -30,7 +30,7 @@ def error_of(code: str) -> str:
     """Runs a mistake, sends a request if it concerns the FastAPI application, and returns the TypeError's message."""
     app, limits = FastAPI(), ratelimit.web.Limits(store="memory://")
     names = vars(ratelimit) | vars(ratelimit.web) | {"ratelimit": ratelimit, "itertools": itertools, "Depends": Depends}
-    names |= {"app": app, "web": Flask("web"), "limit": RateLimit("2/hour"), "limits": limits, "view": lambda _: ""}
+    names |= {"app": app, "web": Flask("app"), "limit": RateLimit("2/hour"), "limits": limits, "view": lambda _: ""}
     names["TWO"] = ["10/second", "100/minute"]
 
     def run() -> None:

@@ -127,7 +127,7 @@ def test_reset_is_silent_where_the_limit_lets_the_request_pass(site, options, ca
 
 def test_a_key_is_reset_with_the_route_that_the_warning_describes():
     logins = RateLimit("sliding 2/day", per_route=True)
-    web, auth, api = flask.Flask("web"), flask.Blueprint("auth", "auth"), fastapi.FastAPI()
+    web, auth, api = flask.Flask("app"), flask.Blueprint("auth", "auth"), fastapi.FastAPI()
     auth.add_url_rule("/login/", "login", logins.flask(lambda: ""), methods=["POST"])
     web.register_blueprint(auth)
     api.post("/login/", dependencies=[logins.fastapi()])(lambda: "")
