@@ -4,6 +4,8 @@ import { execFile } from "node:child_process";
 import { test } from "node:test";
 import { promisify } from "node:util";
 
+/** The memory of Node.js rises once, by about 9 MiB, within the first 20 rounds. These rounds are not measured. */
+const WARM_UP_ROUNDS = 30;
 const ROUNDS = 20;
 const LIMITERS = 20_000 / ROUNDS;
 /** The memory of the limiters of one round. */
@@ -11,7 +13,7 @@ const GROWTH = 8 << 20;
 
 const run = promisify(execFile);
 
-/** Defines `wasmBytes`, before the package is loaded. In Node.js 26, `external` does not include that memory. */
+/** Defines `wasmBytes`, before the package is loaded. `external` does not include that memory. */
 const WATCH_WASM = `
   let memory;
   WebAssembly.Instance = class extends WebAssembly.Instance {
@@ -27,7 +29,7 @@ const WATCH_WASM = `
 const program = (build) => `
   import { Limiter } from ${JSON.stringify(build)};
   import { setImmediate } from "node:timers/promises";
-  for (let round = 0; round < ${ROUNDS}; round++) {
+  for (let round = 0; round < ${WARM_UP_ROUNDS + ROUNDS}; round++) {
     for (let made = 0; made < ${LIMITERS}; made++) new Limiter("5/second; sliding 10/minute").allow("ada");
     // The registry is notified in a separate task, after the garbage collection.
     gc();
@@ -43,8 +45,9 @@ for (const build of ["ratelimit-rs", "ratelimit-rs/wasm"]) {
     const { stdout } = await run(process.execPath, flags, { cwd: import.meta.dirname });
     const rss = stdout.trim().split("\n").map(Number);
     context.diagnostic(`${rss.map((bytes) => bytes >> 20).join(" ")} MiB`);
-    assert.equal(rss.length, ROUNDS);
-    assert.ok(rss.at(-1) - rss[4] < GROWTH, `grew by ${(rss.at(-1) - rss[4]) >> 20} MiB`);
+    assert.equal(rss.length, WARM_UP_ROUNDS + ROUNDS);
+    const growth = rss.at(-1) - rss[WARM_UP_ROUNDS - 1];
+    assert.ok(growth < GROWTH, `grew by ${growth >> 20} MiB`);
   });
 
   test(`${build}: a limiter does not keep the process alive and starts no timer`, async () => {
