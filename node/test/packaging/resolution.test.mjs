@@ -1,7 +1,7 @@
 // How TypeScript, bundlers and package linters resolve the installed package.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { rmSync } from "node:fs";
+import { rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
@@ -92,7 +92,9 @@ test("TypeScript 5.2 accepts the types without skipLibCheck, in a project for No
   const { folder, node } = await project({ "module.mts": program, "common.cts": program });
   const tsc = join(import.meta.dirname, "node_modules/typescript-oldest/bin/tsc");
   const flags = ["--noEmit", "--strict", "--target", "es2022", "--lib", "es2022", "--module", "node16"];
-  const types = ["--typeRoots", join(modules, "@types"), "--types", "node"];
+  // @types/node 26 itself needs TypeScript 5.6.
+  symlinkSync(join(import.meta.dirname, "node_modules/node-types-oldest"), join(folder, "node"), "junction");
+  const types = ["--typeRoots", folder, "--types", "node"];
   const failed = await errorsOf(node(tsc, ...flags, ...types, join(folder, "module.mts"), join(folder, "common.cts")));
   assert.equal(failed, "");
 });

@@ -1,6 +1,5 @@
 // Infers when the work for a closed response of Node.js has ended. After a disconnect, no event reports that.
 import type { ServerResponse } from "node:http";
-import type { Server, Socket } from "node:net";
 import type { Duplex, Writable } from "node:stream";
 
 /** How often a closed response is examined. */
@@ -44,7 +43,7 @@ function bufferedLength({ readableLength = 0, writableLength = 0 }: Partial<Dupl
 
 /** Returns whether the application closed the connection, as Express does if a handler throws in mid-response. */
 export function wasDestroyedByApplication(response: ServerResponse & { readonly stream?: Writable }): boolean {
-  const socket: (Socket & { server?: Server }) | null = response.socket;
+  const { socket } = response;
   // The emulated sockets of Bun and Deno do not show who closed them.
   if (response.stream || !socket?.destroyed || "Bun" in globalThis || "Deno" in globalThis) return false;
   // A client can also provoke a timeout, or a `clientError` listener.

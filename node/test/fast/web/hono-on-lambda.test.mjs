@@ -1,9 +1,9 @@
 // The default key in Hono's adapter for AWS Lambda.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { handle } from "@hono/aws-lambda";
 import { Hono } from "hono";
-import { handle } from "hono/aws-lambda";
-import { handle as handleAtEdge } from "hono/lambda-edge";
+import { handle as handleAtEdge } from "hono4/lambda-edge";
 import { rateLimit } from "ratelimit-rs/hono";
 import { expectWarnings } from "../../support/web-warnings.mjs";
 

@@ -3,6 +3,7 @@ import { All, Catch, Controller, Get, HttpException, Module, Next, UseGuards, Us
 import { APP_FILTER, APP_GUARD, NestFactory } from "@nestjs/core";
 import { FastifyAdapter } from "@nestjs/platform-fastify";
 import assert from "node:assert/strict";
+import { createRequire } from "node:module";
 import { test } from "node:test";
 import { Limiter, shared } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
@@ -336,6 +337,14 @@ test("Nest on Express: the application can keep a body in request.raw", async (c
     request.raw = "signed";
     next();
   });
+  await nest.init();
+  assert.deepEqual(await statuses(await served(context, nest.getHttpServer()), "/a", 2), [200, 429]);
+});
+
+test("the module works from CommonJS, although Nest has only ES modules", async (context) => {
+  const required = createRequire(import.meta.url)("ratelimit-rs/nest");
+  const metadata = { imports: [required.RateLimitModule.forRoot(ONE)], controllers: [controller({ a: [] })] };
+  const nest = await NestFactory.create(Reflect.decorate([Module(metadata)], class {}), { logger: false });
   await nest.init();
   assert.deepEqual(await statuses(await served(context, nest.getHttpServer()), "/a", 2), [200, 429]);
 });
