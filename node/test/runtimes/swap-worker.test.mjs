@@ -13,11 +13,11 @@ const program = ({ deadlineMs = 3_600_000, maxConcurrency = 1, hasWaitUntil = tr
   onWarning(() => {});
   const state = { isHeld: false, begun: [], log: [] };
 
-  // Only the request that has created a signal can read it.
-  const signals = new Map();
+  // Only the request that has created a WebSocket can read its state.
+  const sockets = new Map();
   function currentRequest() {
-    for (const [name, signal] of signals) {
-      try { return signal.aborted || name; } catch {}
+    for (const [name, socket] of sockets) {
+      try { return socket.readyState && name; } catch {}
     }
   }
   const { functions } = table(async () => {
@@ -35,7 +35,7 @@ const program = ({ deadlineMs = 3_600_000, maxConcurrency = 1, hasWaitUntil = tr
       if (action === "hold" || action === "proceed") state.isHeld = action === "hold";
       if (action === "run") return Response.json(await jobs.run(key, () => jobs.inFlight(key), { timeoutMs: 60_000 }));
       if (name === undefined) return Response.json(state);
-      signals.set(name, new AbortController().signal);
+      sockets.set(name, new WebSocketPair()[0]);
       const decided = action === "abandon" ? limiter.consume(key, { timeoutMs: Infinity }) : limiter.check(key);
       state.begun.push(name);
       return Response.json(action !== "stay" || (await decided));
