@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { bundleWorker, Miniflare } from "../../node/test/runtimes/workerd.mjs";
+import { bundleWorker, startMiniflare } from "../../node/test/runtimes/workerd.mjs";
 import { compare, isWanted, report } from "./rounds.mjs";
 
 const EMPTY = `export default { fetch: () => new Response("hello") };`;
@@ -137,7 +137,7 @@ workers.push({
   bindings: { WORKERS },
   workerLoaders: { LOADER: {} },
 });
-const miniflare = new Miniflare({ workers, host: "127.0.0.1", port: 0, cf: false });
+const miniflare = startMiniflare({ workers });
 
 const CLIENTS = 5000;
 

@@ -14,10 +14,11 @@
 //
 // On Cloudflare, leave out `key` and the import of `ipKeyGenerator`, which needs Node's modules. The default key there
 // is the client's address. Edge runtimes cannot load the addon, so choose a store from docs/guides/edge.md.
-import type { Handle, RequestEvent } from "@sveltejs/kit";
+import type { RequestEvent } from "@sveltejs/kit";
+import type { Handle } from "@sveltejs/kit/hooks"; // In SvelteKit 2: "@sveltejs/kit"
 import { ipKeyGenerator } from "ratelimit-rs/express"; // It does not need Express.
 import { rateLimit } from "ratelimit-rs/fetch";
-import { building } from "$app/environment";
+import { building } from "$app/env"; // In SvelteKit 2: "$app/environment"
 
 const limited = rateLimit<RequestEvent>("sliding 100/minute", {
   name: "site",

@@ -1,5 +1,4 @@
 // Cloudflare's Vitest integration, which evaluates each module of the package through Vite, inside workerd.
-// Its successor, @cloudflare/vitest-plugin, takes the same configuration but needs Node.js 22. These tests also run on 20.
 import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +9,7 @@ import { archives, project } from "../support/project.mjs";
 Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: "false", WRANGLER_SEND_METRICS: "false" });
 
 const FILES = {
-  "vitest.config.mjs": `import { cloudflareTest } from "@cloudflare/vitest-pool-workers";
+  "vitest.config.mjs": `import { cloudflareTest } from "@cloudflare/vitest-plugin";
     const plugins = [cloudflareTest({ wrangler: { configPath: "./wrangler.json" } })];
     export default { plugins, test: { testTimeout: 120_000 } };`,
 
@@ -54,7 +53,7 @@ const FILES = {
     });`,
 };
 
-test("a worker's own tests run in @cloudflare/vitest-pool-workers", async () => {
+test("a worker's own tests run in @cloudflare/vitest-plugin", async () => {
   const { folder, node } = await project(FILES, [archives.package], { type: "module" });
   const tools = join(import.meta.dirname, "node_modules");
   for (const name of ["@cloudflare", "vitest"]) symlinkSync(join(tools, name), join(folder, "node_modules", name));

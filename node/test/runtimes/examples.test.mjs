@@ -51,7 +51,7 @@ test("the example for a worker limits a route and the site", async (context) => 
 test("the example for Durable Objects goes on counting after a restart", async (context) => {
   const [, binding, className] = /name = "(.*)"\s+class_name = "(.*)"/.exec(read("durable-object/wrangler.toml"));
   const worker = await startWorker(context, addLongDeadlines(read("durable-object/worker.js")), {
-    durableObjects: { [binding]: { className, useSQLite: true } }, durableObjectsPersist: join(folder, "objects"),
+    durableObjects: { [binding]: { className, useSQLite: true } }, resourcePersistencePath: join(folder, "objects"),
   });
   const ask = async (client = "192.0.2.1") => (await worker.fetch("/", { headers: { "cf-connecting-ip": client } })).status;
   assert.deepEqual([await ask(), await ask(), await ask()], [200, 200, 200]);

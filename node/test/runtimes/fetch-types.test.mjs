@@ -6,13 +6,24 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { changed, readExample, readManual } from "../support/manual.mjs";
 import { project } from "../support/project.mjs";
+import { packageOf } from "./packages.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 // Deno checks no file inside node_modules.
 const { folder: cwd } = await project({});
-for (const name of ["@sveltejs", "svelte", "@types", "h3", "nitropack", "http-proxy-middleware", "socket.io", "ws"]) {
+for (const name of [
+  "@sveltejs",
+  "svelte",
+  "@types",
+  "nitro",
+  "nitropack",
+  "http-proxy-middleware",
+  "socket.io",
+  "ws",
+]) {
   symlinkSync(join(modules, name), join(cwd, "node_modules", name));
 }
+symlinkSync(packageOf("h3", "nitropack"), join(cwd, "node_modules/h3"));
 
 /** Checks the types of a program with a command, and returns what that has printed if it fails. */
 function errorsOf(program, command, ...flags) {
@@ -41,13 +52,14 @@ function typeErrorsOf(program) {
 
 test("the SvelteKit example compiles only if its handler declares the second argument", () => {
   const example = readExample("sveltekit/hooks.server.ts");
-  const program = changed(example, 'import { building } from "$app/environment";', "declare const building: boolean;");
+  const program = changed(example, 'import { building } from "$app/env";', "declare const building: boolean;");
   assert.equal(typeErrorsOf(program), undefined);
   assert.match(typeErrorsOf(changed(program, "_, event: RequestEvent", "")), /TS2554/);
 });
 
-test("the Nitro example compiles", () => {
-  assert.equal(typeErrorsOf(`import "nitropack/types";\n${readExample("nitro/ratelimit.ts")}`), undefined);
+test("the Nitro examples compile", () => {
+  assert.equal(typeErrorsOf(`import "nitro/types";\n${readExample("nitro/ratelimit.ts")}`), undefined);
+  assert.equal(typeErrorsOf(`import "nitropack/types";\n${readExample("nitro/nitro-2.ts")}`), undefined);
 });
 
 test("the example for WebSocket handshakes compiles", () => {

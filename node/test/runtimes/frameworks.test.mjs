@@ -2,24 +2,28 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { readExample } from "../support/manual.mjs";
+import { changed, readExample } from "../support/manual.mjs";
 import { freePort } from "../support/ports.mjs";
 import { project } from "../support/project.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
+import { packageOf } from "./packages.mjs";
 
 const redis = await startRedis();
 after(() => redis.server.kill("SIGKILL"));
 
+const NITRO_SETTINGS = Array.from(readExample("nitro/ratelimit.ts").matchAll(/`(\w+: .*?)`/g), (match) => match[1]).join();
+
+// The first package of each has the command `bin`.
 const APPLICATIONS = {
   SvelteKit: {
-    packages: ["@sveltejs/adapter-node", "@sveltejs/kit", "@sveltejs/vite-plugin-svelte", "svelte", "vite"],
+    packages: ["vite", "@sveltejs/adapter-node", "@sveltejs/kit", "@sveltejs/vite-plugin-svelte", "svelte"],
     example: "sveltekit/hooks.server.ts",
     bin: "vite",
     output: "build",
@@ -33,14 +37,27 @@ const APPLICATIONS = {
       "src/routes/fixed/+server.js": 'export const prerender = true, GET = () => new Response("fixed");',
     },
   },
-  Nitro: {
-    packages: ["h3", "nitropack"],
+  "Nitro 3": {
+    packages: ["nitro"],
     example: "nitro/ratelimit.ts",
     bin: "nitro",
     output: ".output",
     main: ".output/server/index.mjs",
     files: {
-      "nitro.config.js": 'export default { srcDir: "server", compatibilityDate: "2025-07-15", prerender: { routes: ["/inner"] } };',
+      "nitro.config.js": `export default { ${NITRO_SETTINGS}, prerender: { routes: ["/inner"] } };`,
+      "server/routes/index.js": 'import { serverFetch } from "nitro"; export default (event) => serverFetch("/other", {}, event);',
+      "server/routes/other.js": 'export default () => "hello";',
+      "server/routes/inner.js": 'export default () => "fixed";',
+    },
+  },
+  "Nitro 2": {
+    packages: ["nitropack", "h3"],
+    example: "nitro/nitro-2.ts",
+    bin: "nitro",
+    output: ".output",
+    main: ".output/server/index.mjs",
+    files: {
+      "nitro.config.js": 'export default { srcDir: "server", compatibilityDate: "2025-07-15", sourceMap: false, prerender: { routes: ["/inner"] } };',
       "server/routes/index.js": 'export default defineEventHandler((event) => event.$fetch("/other"));',
       "server/routes/other.js": 'export default defineEventHandler(() => "hello");',
       "server/routes/inner.js": 'export default defineEventHandler(() => "fixed");',
@@ -57,7 +74,11 @@ async function build({ packages, example, bin, files }) {
   const { folder, npm } = await project({}, undefined, { type: "module", scripts: { build: script } });
   const inProject = (file) => (mkdirSync(dirname(join(folder, file)), { recursive: true }), join(folder, file));
   for (const [file, text] of Object.entries({ ...files, [path]: recipe })) writeFileSync(inProject(file), text);
-  for (const each of [...packages, `.bin/${bin}`]) symlinkSync(join(import.meta.dirname, "node_modules", each), inProject(`node_modules/${each}`));
+  const [builder] = packages;
+  for (const each of packages) symlinkSync(packageOf(each, builder), inProject(`node_modules/${each}`));
+  // Both versions of Nitro name their command `nitro`, so the one in node_modules/.bin could be either.
+  const manifest = JSON.parse(readFileSync(join(folder, "node_modules", builder, "package.json")));
+  symlinkSync(join("..", builder, manifest.bin[bin]), inProject(`node_modules/.bin/${bin}`));
   await npm("run", "build");
   return folder;
 }
@@ -107,9 +128,12 @@ for (const [index, [name, application]] of Object.entries(APPLICATIONS).entries(
   });
 }
 
-test("a serverless Nitro build, whose requests would all be skipped, does not start", async () => {
-  const { files } = APPLICATIONS.Nitro;
-  const config = 'export default { srcDir: "server", compatibilityDate: "2025-07-15", preset: "aws-lambda" };';
-  const folder = await build({ ...APPLICATIONS.Nitro, files: { ...files, "nitro.config.js": config } });
-  await assert.rejects(import(pathToFileURL(join(folder, APPLICATIONS.Nitro.main))), /needs the preset node-server/);
-});
+// These builds stay in their project, so Nitro 2 can save the time that it takes to copy their packages.
+for (const [name, settings] of [["Nitro 3", ""], ["Nitro 2", "externals: { trace: false }"]]) {
+  test(`a serverless ${name} build, whose requests would all be skipped, does not start`, async () => {
+    const { files, main } = APPLICATIONS[name];
+    const config = changed(files["nitro.config.js"], 'prerender: { routes: ["/inner"] }', `preset: "aws-lambda", ${settings}`);
+    const folder = await build({ ...APPLICATIONS[name], files: { ...files, "nitro.config.js": config } });
+    await assert.rejects(import(pathToFileURL(join(folder, main))), /needs the preset node-server/);
+  });
+}

@@ -8,10 +8,10 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
-import { Miniflare } from "miniflare";
 import { chromium } from "playwright-core";
 import { LEAST_STEPS, vectors } from "../support/builds.mjs";
 import { compileFor, compiled, wasmModules } from "../support/wasm-parts.mjs";
+import { startMiniflare } from "./workerd.mjs";
 
 const run = promisify(execFile);
 const modules = join(import.meta.dirname, "node_modules");
@@ -93,12 +93,12 @@ test("workerd gives the results of the vectors, and a limiter is made while the 
     };
   `;
   const main = await bundle("worker", worker, ["workerd", "import"]);
-  const miniflare = new Miniflare({
+  const miniflare = startMiniflare({
     modules: [
       { type: "ESModule", path: "worker.mjs", contents: readFileSync(main, "utf8") },
       ...wasmModules,
     ],
-    compatibilityDate: "2026-04-01", host: "127.0.0.1", port: 0, cf: false,
+    compatibilityDate: "2026-04-01",
   });
   try {
     await miniflare.ready;

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { shared } from "ratelimit-rs";
 import { readManual } from "../support/manual.mjs";
 import { freePort } from "../support/ports.mjs";
@@ -16,34 +16,39 @@ import { deadlineMs } from "../support/time.mjs";
 import { checkLoginForm, loginFiles } from "./next-login.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
-// Beside the installed packages, as in a workspace. Next would copy a link to them as a link.
-const folder = mkdtempSync(join(import.meta.dirname, "next-app-"));
-const deployed = mkdtempSync(join(tmpdir(), "ratelimit-next-"));
-const redis = await startRedis();
-after(() => {
-  redis.server.kill();
-  for (const each of [folder, deployed]) rmSync(each, { recursive: true, force: true });
-});
 
 const example = readManual("docs/languages/javascript-web.md", "Next").block("export const config = ");
 const PIXEL = Buffer.from("R0lGODlhAQABAAAAACH5BAEKAAEALAAAAAABAAEAAAICTAEAOw==", "base64");
 const IMAGES = Array.from({ length: 10 }, (_, index) => `images/${index}.gif`);
 
-const FILES = {
+// A production server never loads these, and tracing them would take much of webpack's build.
+const UNUSED = [
+  "**/node_modules/{webpack,typescript,sharp}/**",
+  "**/next/dist/server/**/{hot-reloader-*pack,setup-dev-bundler,next-dev-server}.js",
+  "**/next/dist/build/{index,webpack-config}.js",
+  "**/next/dist/compiled/next-server/*experimental*",
+];
+
+/** `entry` is "middleware", which runs in the edge runtime, or "proxy", which runs in Node.js. */
+const filesOf = (entry, redis) => ({
   ...Object.fromEntries(IMAGES.map((image) => [`public/${image}`, PIXEL])),
   ...loginFiles(redis.url),
   "package.json": '{ "private": true }',
   "next.config.js": `module.exports = {
     output: "standalone", outputFileTracingRoot: require("node:path").join(__dirname, "../.."), serverExternalPackages: ["ratelimit-rs"],
-    turbopack: {},
-    // Only to save time.
+    experimental: {
+      // A build would otherwise download security advisories.
+      agentUpgrade: false,
+      // These and the settings below only save time.
+      turbopackMinify: false, turbopackFileSystemCacheForBuild: false,
+    },
     webpack: (config) => ({ ...config, cache: false, optimization: { ...config.optimization, minimize: false } }),
-    outputFileTracingExcludes: { "next-server": ["webpack", "typescript", "sharp"].map((name) => "**/node_modules/" + name + "/**") },
+    outputFileTracingExcludes: { "next-server": ${JSON.stringify(UNUSED)} },
   };`,
-  "middleware.js": `
+  [`${entry}.js`]: `
     import { NextResponse } from "next/server";
     import { byIp, rateLimit } from "ratelimit-rs/next";
-    const skip = (request) => request.headers.has("next-router-prefetch") || ["/chat", "/form"].includes(request.nextUrl.pathname);
+    const skip = (request) => request.headers.has("next-router-prefetch") || ["/chat", "/edge", "/form"].includes(request.nextUrl.pathname);
     class Rejection extends NextResponse {
       constructor({ reason }) {
         super(reason, { status: 401 });
@@ -55,7 +60,7 @@ const FILES = {
       if (nextUrl.searchParams.has("reject")) return new Rejection({ reason: "wrong password" });
     }
     const limited = rateLimit("sliding 9/day", { name: "site", key: byIp({ trustedProxies: 1 }), skip })(handler);
-    export async function middleware(request) {
+    export async function ${entry}(request) {
       const response = await limited(request);
       response.cookies?.set("theme", "dark");
       return response;
@@ -82,16 +87,34 @@ const FILES = {
     });
   `,
   "app/open/route.js": 'export const dynamic = "force-dynamic"; export const GET = () => Response.json("hello");',
-};
+  // Each bundler must build for the edge runtime.
+  ...(entry === "proxy" && { "app/edge/route.js": `
+    import { rateLimit } from "ratelimit-rs/next";
+    export const runtime = "edge";
+    export const GET = rateLimit("sliding 1/day", { key: () => "ada" })(() => new Response(typeof EdgeRuntime));
+  ` }),
+});
 
-test("Next limits all requests by a middleware, and a route in Redis", async (context) => {
-  for (const [name, text] of Object.entries(FILES)) {
+for (const [bundler, entry] of [["turbopack", "proxy"], ["webpack", "middleware"]]) {
+  test(`Next with ${bundler} limits all requests in ${entry}.js, and a route in Redis`, (context) => checkBuild(context, bundler, entry));
+}
+
+async function checkBuild(context, bundler, entry) {
+  // Beside the installed packages, as in a workspace. Next would copy a link to them as a link.
+  const folder = mkdtempSync(join(import.meta.dirname, "next-app-"));
+  const deployed = mkdtempSync(join(tmpdir(), "ratelimit-next-"));
+  const redis = await startRedis();
+  context.after(() => {
+    redis.server.kill();
+    for (const each of [folder, deployed]) rmSync(each, { recursive: true, force: true });
+  });
+  for (const [name, text] of Object.entries(filesOf(entry, redis))) {
     mkdirSync(join(folder, name, ".."), { recursive: true });
     writeFileSync(join(folder, name), text);
   }
   const next = join(modules, "next/dist/bin/next");
   const options = { cwd: folder, env: { ...process.env, NEXT_TELEMETRY_DISABLED: "1" } };
-  execFileSync(process.execPath, [next, "build"], { ...options, stdio: ["ignore", "ignore", "inherit"] });
+  execFileSync(process.execPath, [next, "build", `--${bundler}`], { ...options, stdio: ["ignore", "ignore", "inherit"] });
   cpSync(join(folder, ".next/standalone"), deployed, { recursive: true, verbatimSymlinks: true });
   cpSync(join(folder, "public"), join(deployed, "runtimes", basename(folder), "public"), { recursive: true });
   rmSync(folder, { recursive: true });
@@ -120,6 +143,13 @@ test("Next limits all requests by a middleware, and a route in Redis", async (co
   assert.equal((await ask(port, "/open", { method: "OPTIONS", headers: [...cors, ["cookie", "a=1"]] })).status, 429);
   assert.equal(await shared("sliding 2/day", { name: "login", store: redis.url, deadlineMs }).remaining("203.0.113.8"), 1);
 
+  if (entry === "proxy") {
+    await context.test("a route in the edge runtime is limited", async () => {
+      const [first, second] = [await ask(port, "/edge"), await ask(port, "/edge")];
+      assert.deepEqual([first.status, first.body, second.status], [200, "string", 429]);
+    });
+  }
+
   await context.test("the login guide's server action returns a denial as its message", () => checkLoginForm(port));
 
   await context.test("the middleware's own NextResponse keeps its effect and its cookies", async () => {
@@ -141,4 +171,4 @@ test("Next limits all requests by a middleware, and a route in Redis", async (co
     client.destroy();
     await reaches("cancelled");
   });
-});
+}

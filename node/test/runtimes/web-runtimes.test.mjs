@@ -9,9 +9,9 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
-import { Miniflare } from "miniflare";
 import { ask } from "../support/servers.mjs";
 import { compileFor, compiled, wasmModules } from "../support/wasm-parts.mjs";
+import { startMiniflare } from "./workerd.mjs";
 
 const modules = join(import.meta.dirname, "node_modules");
 // Beside the installed packages, where a runtime finds them as in a project.
@@ -96,12 +96,12 @@ async function bundled(program, conditions, plugins = []) {
 
 test("workerd limits by the address that Cloudflare sets", async () => {
   const contents = await bundled(`${PROGRAM} export default { fetch };`, ["workerd", "import"]);
-  const miniflare = new Miniflare({
+  const miniflare = startMiniflare({
     modules: [
       { type: "ESModule", path: "worker.mjs", contents },
       ...wasmModules,
     ],
-    compatibilityDate: "2026-04-01", host: "127.0.0.1", port: 0, cf: false,
+    compatibilityDate: "2026-04-01",
   });
   try {
     await miniflare.ready;

@@ -1,14 +1,10 @@
 // What is special about workers: their size counts, and their timers and connections end with each request.
 import assert from "node:assert/strict";
 import { build } from "esbuild";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { Miniflare } from "miniflare";
 import { until } from "../support/programs.mjs";
-import { bundleWorker, startWorker } from "./workerd.mjs";
+import { bundleWorker, modulesOf, startMiniflare, startWorker } from "./workerd.mjs";
 import { deadlineMs } from "../support/time.mjs";
 
 const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fetch";
@@ -114,22 +110,22 @@ test("under the condition ratelimit-memory a middleware limits, and one with a s
   assert.deepEqual([(await worker.fetch("/")).status, (await worker.fetch("/")).status], [200, 429]);
 });
 
-test("a bundle has no import that Wrangler rejects in a service worker, or Miniflare under modules: true", async (context) => {
-  const outdir = mkdtempSync(join(tmpdir(), "ratelimit-worker-"));
-  context.after(() => rmSync(outdir, { recursive: true }));
+test("a bundle has no import that Wrangler rejects in a service worker, or Miniflare 4 under modules: true", async (context) => {
   const resolved = [];
   // Wrangler finds the imports in this way.
   const setup = ({ onResolve }) => onResolve({ filter: /^cloudflare:/ }, ({ path }) => void resolved.push(path));
-  await build({
-    stdin: { contents: withMiddleware("{}"), resolveDir: import.meta.dirname }, outdir, bundle: true, format: "esm",
-    conditions: ["workerd"], loader: { ".wasm": "copy" },
+  const { outputFiles } = await build({
+    stdin: { contents: withMiddleware("{}"), resolveDir: import.meta.dirname }, outfile: "worker.mjs", write: false,
+    bundle: true, format: "esm", conditions: ["workerd"], loader: { ".wasm": "copy" },
     plugins: [{ name: "imports", setup }],
   });
   assert.deepEqual(resolved, []);
-  const miniflare = new Miniflare({
-    modules: true, modulesRoot: outdir, modulesRules: [{ type: "CompiledWasm", include: ["**/*.wasm"] }],
-    scriptPath: join(outdir, "stdin.js"), compatibilityDate: "2026-04-01", host: "127.0.0.1", port: 0, cf: false,
-  });
+  const modules = modulesOf(outputFiles);
+  // Miniflare 4 follows the imports itself, and rejects a name that is not a literal.
+  const script = new TextDecoder().decode(modules[0].contents).replaceAll(/\/\*.*?\*\//gs, "");
+  const imported = Array.from(script.matchAll(/\bimport\(([^,)]*)/g), ([, name]) => name.trim());
+  assert.deepEqual(imported, ['"cloudflare:workers"']);
+  const miniflare = startMiniflare({ modules, compatibilityDate: "2026-04-01" });
   context.after(() => miniflare.dispose());
   assert.equal((await miniflare.dispatchFetch("http://worker/")).status, 200);
 });

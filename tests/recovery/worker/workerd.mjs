@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { Agent, get } from "node:http";
 import { text } from "node:stream/consumers";
-import { bundleWorker, Miniflare } from "../../../node/test/runtimes/workerd.mjs";
+import { bundleWorker, startMiniflare } from "../../../node/test/runtimes/workerd.mjs";
 import { serve, settings } from "./serve.mjs";
 
 const PROGRAM = `
@@ -34,7 +34,7 @@ const workers = ["store", ...callers].map((name) => ({
   durableObjects: { LIMITS: { className: "GatedStore", scriptName: "store", useSQLite: true } },
   unsafeDirectSockets: [{ host: "127.0.0.1", port: 0 }],
 }));
-const miniflare = new Miniflare({ workers, host: "127.0.0.1", port: 0, cf: false });
+const miniflare = startMiniflare({ workers });
 const urls = await Promise.all(callers.map((name) => miniflare.unsafeGetDirectURL(name)));
 
 // Closes idle connections before workerd does, which would race with their reuse.
