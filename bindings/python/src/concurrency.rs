@@ -57,6 +57,7 @@ impl Places {
     }
 
     fn disabled(&self) -> Places {
+        exit::protect_thread();
         Places { jobs: self.jobs.clone(), warner: Arc::new(ForkWarner::disabled()), ..*self }
     }
 

@@ -101,6 +101,7 @@ impl Handle {
 
     /// Returns a copy that allows every call, for a public class to wrap.
     fn _disabled(&self, py: Python<'_>) -> PyResult<Handle> {
+        exit::protect_thread();
         let opened = self.opening.get()?;
         let copy = opened.with_handle(py, opened.handle.clone());
         Ok(Handle::of(py, Opening::now(Opened { warner: Arc::new(ForkWarner::disabled()), ..copy })))
@@ -301,6 +302,7 @@ impl Handle {
     /// The limiter's policies. `Decision.policy` is an index into this tuple.
     #[getter]
     fn policies<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
+        exit::protect_thread();
         PyTuple::new(py, self.handle()?.policies().iter().map(policy::wrap).collect::<Vec<Policy>>())
     }
 

@@ -48,6 +48,7 @@ impl Outbox {
     #[pyo3(signature = (max_concurrency = None))]
     fn new(max_concurrency: Option<u16>) -> Outbox {
         static NEXT: AtomicU64 = AtomicU64::new(0);
+        crate::exit::protect_thread();
         let id = NEXT.fetch_add(1, Ordering::Relaxed);
         Outbox { state: Arc::new(Mutex::new(State::new(max_concurrency))), max_concurrency, id }
     }

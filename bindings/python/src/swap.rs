@@ -29,6 +29,7 @@ pub(crate) struct Swaps {
 impl Swaps {
     #[new]
     fn new(outbox: &Outbox, is_async: bool, pool: &StorePool) -> Swaps {
+        crate::exit::protect_thread();
         Swaps { outbox: outbox.clone(), is_async, pool: pool.clone(), queue: Arc::new(PerProcess::new()) }
     }
 }

@@ -27,6 +27,7 @@ struct Woken {
 impl Notifier {
     #[new]
     fn new() -> Notifier {
+        crate::exit::protect_thread();
         Notifier(Arc::new(Woken { tokens: Mutex::default(), sockets: OnceLock::new(), process: process_id() }))
     }
 

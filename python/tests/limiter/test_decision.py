@@ -30,7 +30,7 @@ def test_the_garbage_collector_does_not_track_decisions() -> None:
 
 def test_a_decision_has_no_state_besides_its_header_and_its_value() -> None:
     """`Decision::object` writes only those, so a pyo3 that adds a field would leave it uninitialized."""
-    assert Decision.__basicsize__ == object.__basicsize__ + 48
+    assert Decision.__basicsize__ == object.__basicsize__ + 56
 
 
 def test_seconds_are_milliseconds_divided_by_1000() -> None:

@@ -78,6 +78,8 @@ PROGRAM = """
         "stay_in_a_collection(lambda: limiter.peek('ada'))",
         "stay_in_a_collection(lambda: Policy('5/day'))",
         "stay_in_a_collection(ManualClock)",
+        "stay_in_a_collection(lambda: limiter.policies)",
+        "stay_in_a_collection(ratelimit._ratelimit._Notifier)",
     ],
 )
 def test_a_daemon_thread_below_the_native_module_does_not_abort_the_exit(call: str) -> None:
