@@ -2,7 +2,9 @@
 import type { Addon } from "./native.js";
 
 interface Tls {
-  getCACertificates(type: "bundled"): readonly string[];
+  /** Bun 1.2.15 lacks it. */
+  getCACertificates?(type: "bundled"): readonly string[];
+  readonly rootCertificates: readonly string[];
 }
 
 // Unlike an import, getBuiltinModule is invisible to bundlers.
@@ -11,7 +13,7 @@ declare const process: { getBuiltinModule(name: "node:tls"): Tls };
 /** Loading `node:tls` takes about 10 ms, so call this only if a store may use TLS. */
 export function trustRootsOfNode(addon: Addon): void {
   const tls = process.getBuiltinModule("node:tls");
-  addon.trust(tls.getCACertificates("bundled").join("\n"));
+  addon.trust((tls.getCACertificates?.("bundled") ?? tls.rootCertificates).join("\n"));
 }
 
 /** URLs that cannot use these CAs. A Redis URL with a query can, because `ssl=true` turns on TLS. */
