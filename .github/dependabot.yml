@@ -18,6 +18,8 @@ updates:
     ignore:
       # It must be the version in postgres-protocol's API.
       - dependency-name: fallible-iterator
+      # bindings/wasm/glue, a workspace of its own, needs the same version. Raise both by hand.
+      - dependency-name: wasm-bindgen*
     groups:
       crates: { patterns: ["*"] }
 
