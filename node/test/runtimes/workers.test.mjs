@@ -10,8 +10,7 @@ import { deadlineMs } from "../support/time.mjs";
 const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fetch";
   export default { fetch: rateLimit("sliding 5/minute", ${options})(() => new Response()) };`;
 
-// The bounds are for rustup's compiler, with 1 % of room for other versions of binaryen and zlib. Debian's compiler makes
-// each worker 4 % smaller.
+// The bounds are for Rust 1.100 and wasm-opt 108. Other versions can exceed them.
 for (const [name, mostBytes, program, conditions] of [
   ["one limit", 82_100, `import { Limiter } from "ratelimit-rs";
     const limiter = new Limiter("5/minute");
