@@ -38,7 +38,7 @@ mod slots;
 mod stores;
 mod testing;
 #[cfg(not(target_os = "unknown"))]
-mod thread_memory;
+mod thread_limits;
 
 pub use engine::{Engine, State};
 pub use failure::{Failure, Result};

@@ -6,6 +6,7 @@ use crate::failure::Result;
 #[cfg(not(target_os = "unknown"))]
 use napi_derive::napi;
 use ratelimit_any::Handle;
+use ratelimit_core::driver::Limit;
 #[cfg(target_os = "unknown")]
 use wasm_bindgen::prelude::wasm_bindgen;
 
@@ -27,9 +28,20 @@ impl Engine {
                 limiter.clear();
             }
         }
-        #[cfg(not(target_os = "unknown"))]
-        crate::thread_memory::clear();
-        #[cfg(target_os = "unknown")]
-        self.stores().defaults.clear_memory();
+        self.stores().defaults.clear_memory(is_of_this_thread);
+    }
+
+    /// Clears the local fallbacks of the limits that this thread has opened in other stores.
+    #[cfg_attr(not(target_os = "unknown"), napi(catch_unwind))]
+    pub fn clear_fallbacks(&self) {
+        self.stores().defaults.clear_fallbacks(is_of_this_thread);
+    }
+}
+
+#[cfg_attr(target_os = "unknown", allow(unused_variables, reason = "a module has one thread"))]
+fn is_of_this_thread(limit: &Limit) -> bool {
+    cfg_select! {
+        target_os = "unknown" => true,
+        _ => crate::thread_limits::contains(limit),
     }
 }

@@ -65,12 +65,13 @@ pub(crate) fn set_clock(clock: Option<&Bound<'_, PyAny>>) -> PyResult<()> {
     Ok(())
 }
 
-/// Clears all limiters in memory.
+/// Clears all limiters in memory, and the local fallbacks of the others.
 #[pyfunction]
 #[pyo3(name = "_clear_memory")]
 pub(crate) fn clear_memory() {
     exit::protect_thread();
     clear(|_| true);
+    ratelimit_any::Options::new().clear_fallbacks(|_| true);
 }
 
 fn clear(includes: fn(bool) -> bool) {
@@ -80,7 +81,7 @@ fn clear(includes: fn(bool) -> bool) {
         .filter_map(|(it, _)| it.upgrade())
         .collect();
     limiters.iter().for_each(|limiter| limiter.clear());
-    ratelimit_any::Options::new().clear_memory();
+    ratelimit_any::Options::new().clear_memory(|_| true);
 }
 
 pub(crate) fn is_disabled(warner: &fork::ForkWarner) -> bool {

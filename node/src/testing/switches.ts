@@ -90,3 +90,11 @@ export function clearMemory(sparesOwnClocks: boolean): void {
     copy.drainEvents();
   }
 }
+
+export function clearFallbacks(): void {
+  for (const copy of copies()) {
+    loadParts(copy);
+    copy.engine.clearFallbacks();
+    copy.drainEvents();
+  }
+}

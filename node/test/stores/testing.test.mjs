@@ -9,6 +9,7 @@ import { checkAll, consumeAll, Limiter, ManualClock, pacedFetch, shared } from "
 import { clearLimits as clearMiddleware, rateLimit } from "ratelimit-rs/fetch";
 import { clearLimits, disableLimits, setClock } from "ratelimit-rs/testing";
 import { gc } from "../support/garbage.mjs";
+import { freePort } from "../support/ports.mjs";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { deadlineMs } from "../support/time.mjs";
@@ -58,6 +59,32 @@ test("everything clears memory, but no other store", async () => {
   await clearLimits(EVERYTHING);
   assert.ok((await waiting).allowed);
   assert.deepEqual(await attempt(), [false, true, false]);
+});
+
+for (const isKept of [true, false]) {
+  test(`everything clears the fallback of a store that is down, for a ${isKept ? "kept" : "new"} limiter`, async () => {
+    const options = { name: "down", store: `redis://127.0.0.1:${await freePort()}` };
+    const kept = isKept ? shared(HOURLY, options) : undefined;
+    const attempt = () => allows(kept ?? shared(HOURLY, options));
+    assert.deepEqual([await attempt(), await attempt()], [true, false]);
+    await clearLimits();
+    setClock()();
+    assert.equal(await attempt(), false);
+    await clearLimits(EVERYTHING);
+    assert.deepEqual([await attempt(), await attempt()], [true, false]);
+  });
+}
+
+test("a worker thread clears the fallbacks that it has opened, and no others", async () => {
+  const store = `redis://127.0.0.1:${await freePort()}`;
+  const limiters = ["own", "common"].map((name) => shared(HOURLY, { name, store }));
+  await Promise.all(limiters.map(allows));
+  const program = `
+    const require = (await import("node:module")).createRequire(${JSON.stringify(import.meta.url)});
+    require("ratelimit-rs").shared("${HOURLY}", { name: "common", store: "${store}" });
+    await require("ratelimit-rs/testing").clearLimits({ everything: true });`;
+  await once(new Worker(new URL(`data:text/javascript,${encodeURIComponent(program)}`)), "exit");
+  assert.deepEqual(await Promise.all(limiters.map(allows)), [false, true]);
 });
 
 test("a worker thread clears the names on memory:// that it has opened, and no others", async () => {

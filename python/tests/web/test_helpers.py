@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from flask import Flask, request
 from freezegun import freeze_time
+from ports import free_port
 
 import ratelimit
 from ratelimit import Limiter, ManualClock, SharedLimiter, _in_use, check_all, consume_all, shared
@@ -101,6 +102,32 @@ def test_everything_clears_memory_but_no_other_store(redis: Any) -> None:
     assert not any(attempt())
     clear_limits(everything=True)
     assert attempt() == [True, True, True, False]
+
+
+@pytest.mark.parametrize("is_kept", [True, False])
+def test_everything_clears_the_fallback_of_a_store_that_is_down(is_kept: bool) -> None:
+    url = f"redis://127.0.0.1:{free_port()}"
+    kept = [shared(HOURLY, name="down", store=url)] if is_kept else []
+
+    def allows() -> bool:
+        return (kept[0] if kept else shared(HOURLY, name="down", store=url)).allow("ada")
+
+    assert [allows(), allows()] == [True, False]
+    clear_limits()
+    with use_clock(ManualClock()):
+        pass
+    assert not allows()
+    clear_limits(everything=True)
+    assert [allows(), allows()] == [True, False]
+
+
+def test_everything_clears_the_fallback_of_a_store_without_a_url() -> None:
+    cluster = ratelimit.Cluster.join([f"127.0.0.1:{free_port()}"], listen="127.0.0.1:0")
+    limiter = shared(HOURLY, name="left", store=cluster)
+    cluster.leave(timeout=60)
+    assert [limiter.check("ada").decided_by, limiter.allow("ada")] == ["local", False]
+    clear_limits(everything=True)
+    assert limiter.allow("ada")
 
 
 def client_of(plan: Callable[[], SharedLimiter]) -> Any:

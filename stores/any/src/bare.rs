@@ -59,9 +59,9 @@ impl Host {
         }
     }
 
-    /// Returns the counters of all `memory://` limits.
-    pub(crate) fn memory_limits(&self) -> Vec<Arc<Limiter>> {
-        self.limits.borrow().iter().filter_map(|entry| entry.memory.clone()).collect()
+    /// Returns every limit that has a store.
+    pub(crate) fn all_limits(&self) -> Vec<KnownLimit> {
+        self.limits.borrow().iter().map(|entry| (Arc::clone(&entry.limit), Some(Arc::clone(&entry.backend)))).collect()
     }
 
     /// Returns the limits in the binding's stores. Here each engine has its own host, so no prefix has to tell them apart.

@@ -79,7 +79,11 @@ impl OpenRequest<'_> {
     }
 
     fn unregistered_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
-        Ok(Supervisor::new(self.limit(&*backend)?, backend, self.settings.clone()))
+        let limit = self.limit(&*backend)?;
+        // In WebAssembly, every store has an identity.
+        #[cfg(not(target_os = "unknown"))]
+        self.host.record(&limit, &backend);
+        Ok(Supervisor::new(limit, backend, self.settings.clone()))
     }
 
     /// Creates the state that the handles of this limit share.

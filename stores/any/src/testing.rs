@@ -47,21 +47,37 @@ impl Handle {
         if let Kind::Memory(limiter) = &self.0 { Some(Arc::downgrade(limiter)) } else { None }
     }
 
-    /// Returns a weak reference to the counters if the store is `memory://`.
+    /// Returns a weak reference to the state of the limit if there is a store. That can outlive the limit's handles.
     #[must_use]
-    pub fn weak_memory_store(&self) -> Option<Weak<dyn Backend>> {
+    pub fn weak_limit(&self) -> Option<Weak<Limit>> {
         let Kind::Stored(stored) = &self.0 else { return None };
-        let backend = stored.supervisor.backend();
-        backend.as_limiter()?;
-        Some(Arc::downgrade(backend))
+        Some(Arc::downgrade(stored.supervisor.limit()))
     }
 }
 
 impl Options {
-    /// Clears every `memory://` limit, including those that have no handle.
+    /// Clears the `memory://` limits that `includes` selects, also those that have no handle.
     #[doc(hidden)]
-    pub fn clear_memory(&self) {
-        self.host.memory_limits().iter().for_each(|limiter| limiter.clear());
+    pub fn clear_memory(&self, includes: fn(&Limit) -> bool) {
+        for (limit, backend) in self.host.all_limits() {
+            if let Some(limiter) = backend.as_deref().and_then(Backend::as_limiter)
+                && includes(&limit)
+            {
+                limiter.clear();
+            }
+        }
+    }
+
+    /// Clears the local fallback of the limits in other stores that `includes` selects, and all else that this process
+    /// remembers of those stores. It sends nothing to a store, and reaches limits that have no handle too.
+    #[doc(hidden)]
+    pub fn clear_fallbacks(&self, includes: fn(&Limit) -> bool) {
+        for (limit, backend) in self.host.all_limits() {
+            let is_in_memory = backend.as_deref().and_then(Backend::as_limiter).is_some();
+            if !is_in_memory && includes(&limit) {
+                limit.clear_local_state(backend.as_deref());
+            }
+        }
     }
 
     /// Clears what this process remembers of the [binding's stores](Options::backend) whose identity starts with `prefix`.

@@ -162,7 +162,7 @@ impl Engine {
     pub fn open(&self, policies: &[f64], options: &Options) -> Result<u32> {
         let handle = options.open(&policy::read(policies)?)?;
         #[cfg(not(target_os = "unknown"))]
-        crate::thread_memory::record(&handle);
+        crate::thread_limits::record(&handle);
         Ok(self.add(handle))
     }
 
@@ -170,7 +170,9 @@ impl Engine {
     #[cfg(not(target_os = "unknown"))]
     pub fn open_file_store(&self, policies: &[f64], options: &[u8], path: &str) -> Result<u32> {
         let opened = self.options(options)?.folder(path).open(&policy::read(policies)?);
-        Ok(self.add(opened.map_err(|error| crate::Failure::of_opening(error, ["folder", "path"]))?))
+        let handle = opened.map_err(|error| crate::Failure::of_opening(error, ["folder", "path"]))?;
+        crate::thread_limits::record(&handle);
+        Ok(self.add(handle))
     }
 
     fn behind(&self, policies: &[f64], options: &[u8], sender: f64, open: Box<OpenBehind>) -> Result<u32> {

@@ -43,7 +43,7 @@ pub const PARTS: [Part; 12] = [
         methods: "make_client client header_key credential_key make_terms free_terms respond missing_key refunds",
     },
     Part { name: "pause", parent: ROOT, methods: "pause_ms" },
-    Part { name: "testing", parent: STORES, methods: "stand_in clear_memory" },
+    Part { name: "testing", parent: STORES, methods: "stand_in clear_memory clear_fallbacks" },
     Part { name: "concurrency", parent: STORES, methods: "wide_policy in_process concurrency" },
     Part { name: "concurrency-http", parent: HTTP, methods: "lease_terms" },
     Part { name: "swap", parent: STORES, methods: "in_swap" },
