@@ -48,7 +48,7 @@ def rust_targets(*targets: str) -> Tool:
 def has_version(program: str, minimum: str) -> str:
     """Returns a command that succeeds if the program's version is at least `minimum`."""
     version = f"{program} --version | grep -Eo '[0-9]+[.][0-9.]+' | head -n 1"
-    return f'''printf '%s\\n' {minimum} "$({version})" | sort -C -V'''
+    return f"""printf '%s\\n' {minimum} "$({version})" | sort -C -V"""
 
 
 def newest_node_lts(today: datetime.date) -> int:
