@@ -143,7 +143,7 @@ impl Lease {
         drop(state);
         let call = match receipt {
             // After a clear, an anonymous grant of the same millisecond belongs to another lease.
-            Some(receipt) if receipt.can_repeat_release() || self.pool.ledger.rows.contains(self.row) => {
+            Some(receipt) if receipt.can_repeat_release() || !self.pool.ledger.was_cleared_since(claim.number) => {
                 self.pool.releaser.release(claim.key.as_key(), receipt, schedule.as_ref(), loop_id)
             }
             _ => Call::done(()),

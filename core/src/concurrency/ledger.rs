@@ -15,6 +15,8 @@ pub(super) struct Ledger {
     pub(super) outage: Outage,
     pub(super) pauses: Pauses,
     arrivals: AtomicU64,
+    /// The grants of leases with a lower arrival were deleted when this process cleared the store.
+    cleared_before: AtomicU64,
 }
 
 impl Ledger {
@@ -28,8 +30,19 @@ impl Ledger {
         self.reserved.expire(&self.rows, now_ms);
     }
 
+    /// Records that the store is being cleared, and forgets all leases and reservations.
+    pub(super) fn record_clear(&self) {
+        self.cleared_before.fetch_max(self.next_arrival(), Ordering::Relaxed);
+        self.invalidate();
+    }
+
+    /// Returns whether this process has cleared the store since the lease with this arrival began.
+    pub(super) fn was_cleared_since(&self, arrival: u64) -> bool {
+        arrival < self.cleared_before.load(Ordering::Relaxed)
+    }
+
     /// Forgets all leases and reservations. Waiters stay.
-    pub(super) fn invalidate(&self) {
+    fn invalidate(&self) {
         self.reserved.clear();
         self.rows.invalidate();
     }

@@ -111,7 +111,7 @@ impl Places {
     pub fn clear(&self) -> Call<Result<Reply, CallError>> {
         // Otherwise the call fails, and leases that are not renewed would expire while their work goes on.
         if self.view.store().wide.profile.has_clear {
-            self.view.ledger().invalidate();
+            self.view.ledger().record_clear();
         }
         self.view.store().wide.start(Operation::Clear, None)
     }

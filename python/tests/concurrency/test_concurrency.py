@@ -14,7 +14,7 @@ import anyio
 import pytest
 from conftest import Redis, eventually, free_port
 from interpreter import printed, said
-from lease_stores import POSTGRES, create, store_of
+from lease_stores import HOUR_MS, POSTGRES, create, store_of
 from prometheus_client import CollectorRegistry
 from redis import Redis as Client
 from redis.asyncio import Redis as AsyncClient
@@ -273,6 +273,14 @@ def test_the_interpreter_exits_while_renewals_fail() -> None:
         time.sleep(0.1)
     """
     assert said(program).split() == ["local", "local"]
+
+
+def test_a_place_that_is_held_while_everything_is_cleared_can_be_released(store: Any) -> None:
+    jobs = create(1, store, lease_ms=HOUR_MS)
+    jobs.ready(None)
+    with jobs.hold("ada"):
+        clear_limits(everything=True)
+    assert jobs.in_flight("ada") == 0
 
 
 @pytest.mark.parametrize("store", ["none", "memory"], indirect=True)

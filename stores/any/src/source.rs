@@ -80,9 +80,11 @@ impl OpenRequest<'_> {
 
     fn unregistered_handle(&self, backend: Arc<dyn Backend>) -> Result<Supervisor, OpenError> {
         let limit = self.limit(&*backend)?;
-        // In WebAssembly, every store has an identity.
+        // Memory has no fallback, and in WebAssembly every other store has an identity.
         #[cfg(not(target_os = "unknown"))]
-        self.host.record(&limit, &backend);
+        if backend.as_limiter().is_none() {
+            self.host.record(&limit, &backend);
+        }
         Ok(Supervisor::new(limit, backend, self.settings.clone()))
     }
 
