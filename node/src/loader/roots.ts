@@ -7,13 +7,13 @@ interface Tls {
   readonly rootCertificates: readonly string[];
 }
 
-// Unlike an import, getBuiltinModule is invisible to bundlers.
-declare const process: { getBuiltinModule(name: "node:tls"): Tls };
+// Unlike an import, getBuiltinModule is invisible to bundlers. Bun 1.2.5 lacks it.
+declare const process: { getBuiltinModule?(name: "node:tls"): Tls };
 
 /** Loading `node:tls` takes about 10 ms, so call this only if a store may use TLS. */
 export function trustRootsOfNode(addon: Addon): void {
-  const tls = process.getBuiltinModule("node:tls");
-  addon.trust((tls.getCACertificates?.("bundled") ?? tls.rootCertificates).join("\n"));
+  const tls = process.getBuiltinModule?.("node:tls");
+  addon.trust((tls?.getCACertificates?.("bundled") ?? tls?.rootCertificates ?? []).join("\n"));
 }
 
 /** URLs that cannot use these CAs. A Redis URL with a query can, because `ssl=true` turns on TLS. */
