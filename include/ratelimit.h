@@ -1117,7 +1117,7 @@ ratelimit_status ratelimit_settle(ratelimit_limiter *limiter,
 
 /**
  * Rolls back an allowed decision after a later limit denied the request. It settles to a cost of 0, or refunds if the
- * store cannot settle. A plain refund would lose what a token bucket has refilled since the decision.
+ * store cannot settle.
  *
  * Arguments and failures are those of ratelimit_refund.
  */

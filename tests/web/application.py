@@ -31,9 +31,8 @@ class Counters:
         return self.store not in ("", "memory")
 
     @property
-    def refunds_exactly(self) -> bool:
-        """A refund subtracts what a bucket has refilled, which in a store depends on milliseconds of real time."""
-        return not (self.is_bucket and self.store in ("memory", "local"))
+    def refills_in_real_time(self) -> bool:
+        return self.is_bucket and self.store in ("memory", "local")
 
 
 @dataclass(frozen=True)

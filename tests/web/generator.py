@@ -31,24 +31,23 @@ def generate(seed: int, traits: Sequence[str]) -> Application:
     # Fastify finds an outer limit by its name.
     targets = [index for index, limit in enumerate(limits) if limit.is_named or index == len(limits) - 1]
     calls = [f"settle {index} {cost}" for index in targets for cost in (0, 0, 1, 3, 7)]
-    calls += [f"refund {index}" for index in targets if counters[limits[index].counters].refunds_exactly]
+    calls += [f"refund {index}" for index in targets]
     calls += [f"reset {index}" for index in targets if resets_exactly(limits[index], limits, counters)]
     calls += ["wait 1800000"] * 2 * len(targets)
     requests = [request_to(dice, calls, traits) for _ in range(REQUESTS)]
     # It takes several preflights to use up their key.
     share = dice.choice([0.1, 0.1, 0.1, 0.9])
-    can_refund = all(each.refunds_exactly for each in counters)
-    requests = [like_a_preflight(dice, each, can_refund) if dice.random() < share else each for each in requests]
+    requests = [like_a_preflight(dice, each) if dice.random() < share else each for each in requests]
     return Application(tuple(counters), tuple(limits), tuple(requests))
 
 
 def limit_on(dice: Random, counters: Sequence[Counters], index: int, traits: Sequence[str]) -> Limit:
-    refund_if: Any = dice.choice(["", "", "success", "failure", "always"]) if counters[index].refunds_exactly else ""
+    refund_if: Any = dice.choice(["", "", "success", "failure", "always"])
     dry_run = dice.random() < 0.2
     return Limit(
         index,
-        # What a faster view leaves in a bucket depends on milliseconds too.
-        view=dice.choice([1, 4, 12]) if counters[index].refunds_exactly and dice.random() < 0.3 else None,
+        # What a faster view leaves in a bucket depends on milliseconds.
+        view=dice.choice([1, 4, 12]) if not counters[index].refills_in_real_time and dice.random() < 0.3 else None,
         dry_run=dry_run,
         cost=dice.choice([1, 1, 2, None, None]),
         can_skip=dice.random() < 0.2,
@@ -101,14 +100,14 @@ def request_to(dice: Random, possible_calls: Sequence[str], traits: Sequence[str
     )
 
 
-def like_a_preflight(dice: Random, request: Request, can_refund: bool) -> Request:
+def like_a_preflight(dice: Random, request: Request) -> Request:
     """Returns the request as a CORS preflight, or as a near miss."""
     # With an unread body, not every server notices a disconnect.
     if request.end in ("disconnect", "abort"):
         return request
     # The CORS answer is outside the limit of a view that the handler calls, but only Django's limits can see that.
     calls_view = any(call.startswith("view") for call in request.calls)
-    if can_refund and request.end == "respond" and dice.random() < 0.6 and not calls_view:
+    if request.end == "respond" and dice.random() < 0.6 and not calls_view:
         request = replace(request, end="cors")
     lines = [line for line in PREFLIGHT if dice.random() < 0.9]
     lines += dice.choice(TOLERATED_IN_PREFLIGHTS if dice.random() < 0.75 else NOT_IN_PREFLIGHTS)

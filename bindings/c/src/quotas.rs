@@ -68,7 +68,7 @@ pub unsafe extern "C" fn ratelimit_settle(
 }
 
 /// Rolls back an allowed decision after a later limit denied the request. It settles to a cost of 0, or refunds if the
-/// store cannot settle. A plain refund would lose what a token bucket has refilled since the decision.
+/// store cannot settle.
 ///
 /// Arguments and failures are those of ratelimit_refund.
 #[unsafe(no_mangle)]

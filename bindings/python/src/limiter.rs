@@ -226,7 +226,7 @@ impl Limiter {
 
     /// Refunds the permits that an allowed decision took.
     ///
-    /// Permits that time has already restored are not refunded. A key never rises above its limit, even if a decision
+    /// The permits of a window that has ended are not refunded. A key never rises above its limit, even if a decision
     /// is refunded twice.
     ///
     /// Args:
@@ -247,7 +247,7 @@ impl Limiter {
 
     /// Refunds the permits that an allowed decision took, at the time `now_ms`.
     ///
-    /// Permits that time has already restored are not refunded. A key never rises above its limit, even if a decision
+    /// The permits of a window that has ended are not refunded. A key never rises above its limit, even if a decision
     /// is refunded twice.
     ///
     /// Args:

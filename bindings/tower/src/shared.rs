@@ -158,7 +158,6 @@ impl SharedLimited {
 
     fn release(&self, key: &RequestKey, decision: &Decision, outcome: Outcome) -> PendingRefund {
         let pending: Pending<_> = match outcome {
-            // Unlike a refund, a rollback does not subtract what a bucket has refilled since.
             Outcome::RefusedWithin => self.0.handle.start_undo(key.as_key(), decision, None).into(),
             _ => self.0.handle.refund(key, decision),
         };
