@@ -55,7 +55,7 @@ def listed(file):
     return {"file": file.file, "name": file.name, "probes": file.probes, "cases": len(file.cases)}
 
 
-def index(files, saved, waiting, quotas, over_http, pauses, strings, calendar_http, places, leases, buckets):
+def index(files, saved, waiting, quotas, over_http, pauses, strings, calendar_http, places, leases, buckets, amend):
     """Returns index.json: the files, for readers that cannot list a folder, and what they cover."""
     counts = collections.Counter(case.type for file in files for case in file.cases)
     found = cases_of_faults(files + waiting + over_http)
@@ -71,6 +71,7 @@ def index(files, saved, waiting, quotas, over_http, pauses, strings, calendar_ht
         "concurrency_http_files": [listed(file) for file in places],
         "lease_files": [listed(file) for file in leases],
         "bucket_files": [listed(file) for file in buckets],
+        "amend_files": [listed(file) for file in amend],
         "totals": {
             "files": len(files),
             "worlds": counts["world"],

@@ -8,6 +8,7 @@
     generate.py --quotas SEED COUNT  the same for worlds with views, charges, blocks and check_all
     generate.py --calendars SEED COUNT  the same as --quotas, with calendars, steps and usage
     generate.py --buckets SEED COUNT  the same as --quotas, with views of token buckets and usage
+    generate.py --amendments SEED COUNT  the same as --quotas, with late charges and their refunds
     generate.py --leases SEED COUNT  the same for leases with IDs
 
 The types in tests/testkit describe the format. Needs Python 3.10 or newer and nothing else.
@@ -27,9 +28,11 @@ from cases import BUCKET_THEMES, SAVED_THEMES, STRING_THEMES, THEMES, WAITING_TH
 from leases.traffic import random_leases
 from over_http.cases import CALENDAR_THEMES, CONCURRENCY_THEMES, PAUSE_THEMES
 from over_http.cases import THEMES as HTTP_THEMES
+from quotas.amend_traffic import random_amendments
 from quotas.bucket_traffic import random_buckets
 from quotas.calendar_traffic import random_calendars
 from quotas.cases import THEMES as QUOTA_THEMES
+from quotas.cases import amendments
 from quotas.traffic import random_quotas
 from random_waiting import random_waiting
 from vector_file import VectorFile, compact
@@ -42,6 +45,7 @@ STREAMS = {
     "--quotas": random_quotas,
     "--calendars": random_calendars,
     "--buckets": random_buckets,
+    "--amendments": random_amendments,
     "--leases": random_leases,
 }
 
@@ -60,12 +64,14 @@ def outputs():
     lease = [VectorFile(1, leases.cases, "lease-")]
     buckets = [VectorFile(number, theme, "bucket-") for number, theme in enumerate(BUCKET_THEMES, 1)]
     every = files + saved + waiting + quota + over_http + pauses + strings + calendar_http + places + lease + buckets
+    amend = [VectorFile(1, amendments, "amend-")]
+    every += amend
     short = coverage.shortfalls(every)
     if short:
         sys.exit("the vectors fall short:\n  " + "\n  ".join(short))
     texts = {VECTORS / file.file: file.text() for file in every}
     index = coverage.index(
-        files, saved, waiting, quota, over_http, pauses, strings, calendar_http, places, lease, buckets
+        files, saved, waiting, quota, over_http, pauses, strings, calendar_http, places, lease, buckets, amend
     )
     texts[VECTORS / "index.json"] = json.dumps(index, indent=1) + "\n"
     texts[TESTS / "data" / "swap-format.json"] = swap_format.fixture()

@@ -1,7 +1,7 @@
 //! Views, charges, blocks and `check_all` come out as the model says: in the vectors and in random worlds.
 
 use crate::subject::{OnManualClock, failure, given, plain, plain_usage};
-use ratelimit_core::driver::Operation;
+use ratelimit_core::driver::{Amendment, Operation};
 use ratelimit_core::{self as core, AsKey, Config, ManualClock, Policy, RecordError, Records};
 use ratelimit_testkit::quotas::{Decisions, Need, QuotaWorld, Quotas, Usage, assert_worlds, worlds};
 use ratelimit_testkit::{Decision, Failure, Key, Limiter, Stats, seed};
@@ -28,7 +28,7 @@ fn limiters_answer_as_the_model_does() {
 
 #[test]
 fn records_answer_as_the_model_does() {
-    let available = [Need::BucketViews, Need::OldTime, Need::Usage];
+    let available = [Need::Amend, Need::BucketViews, Need::OldTime, Need::Usage];
     let fit = WORLDS.iter().filter(|world| world.needs_only(&available) && !world.is_composed());
     let ran = assert_worlds(fit, |setup| {
         Recorded(Records::new(&Policy::parse_stack(&setup.limits).unwrap()).unwrap(), Rc::default())
@@ -99,6 +99,11 @@ impl Quotas for Recorded {
     fn charge(&self, key: &Key, cost: u64, now_ms: u64) -> Result<Decision, Failure> {
         let reply = self.on(key, |record| self.0.apply(record, Operation::charge((), cost, Some(now_ms))?, now_ms))?;
         Ok(plain(reply.decision()))
+    }
+
+    fn amend(&self, key: &Key, permits: i64, at_ms: u64, age_ms: u64, now_ms: u64) -> Result<Decision, Failure> {
+        let amend = Operation::Amend { key: (), amendment: Amendment { permits, at_ms, age_ms } };
+        Ok(plain(self.on(key, |record| self.0.apply(record, amend, now_ms))?.decision()))
     }
 
     fn settle(&self, key: &Key, decision: &Decision, cost: u64, now_ms: u64) -> Result<i64, Failure> {

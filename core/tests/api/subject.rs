@@ -1,6 +1,7 @@
 //! The crate as a subject of the vectors, by its public names only.
 
 use ratelimit_core as core;
+use ratelimit_core::driver::{Amendment, Operation, apply_in_memory};
 use ratelimit_core::{AsKey, Config, KeyRef, ManualClock, RestoreError};
 use ratelimit_testkit::quotas::{Decisions, Quotas, Usage};
 use ratelimit_testkit::{Decision, Failure, Key, Kind, Limiter, Parsed, Policy, Restored, Stats, Subject};
@@ -109,6 +110,12 @@ impl Quotas for OnManualClock {
 
     fn charge(&self, key: &Key, cost: u64, now_ms: u64) -> Result<Decision, Failure> {
         self.limiter.charge_at(BorrowedKey::of(key), now_ms, cost).map(plain).map_err(|error| failure(&error))
+    }
+
+    fn amend(&self, key: &Key, permits: i64, at_ms: u64, age_ms: u64, now_ms: u64) -> Result<Decision, Failure> {
+        let (key, amendment) = (BorrowedKey::of(key), Amendment { permits, at_ms, age_ms });
+        let reply = apply_in_memory(&self.limiter, Operation::Amend { key: key.as_key(), amendment }, Some(now_ms));
+        reply.map(|reply| plain(reply.decision())).map_err(|error| failure(&error))
     }
 
     fn settle(&self, key: &Key, decision: &Decision, cost: u64, now_ms: u64) -> Result<i64, Failure> {

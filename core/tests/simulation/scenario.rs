@@ -242,7 +242,7 @@ pub(crate) struct Scenario {
     /// An enabled fault hits one in this many requests or polls.
     pub(crate) rarity: u64,
     pub(crate) outages: Vec<Outage>,
-    /// Whether callers also refund, settle and roll back their charges. Only the runs in `quotas.rs` do.
+    /// Whether callers also refund, settle and roll back their charges. Only the runs in `quotas/` do.
     pub(crate) returns_charges: bool,
     pub(crate) workload: Vec<(u64, Action)>,
     /// No fault starts after this time, and every outage has ended.

@@ -101,7 +101,9 @@ fn assert_only_stalled_calls_are_passed(history: &History<'_>) {
 fn the_other_invariants_hold_while_waiters_pass() {
     // Here a waiter times out after a failed try, and behind one that has passed a stalled waiter since.
     let regression = 1_798_607_862_984_181;
-    each((0..150).chain([regression]), |_, _| {}, |history| assert!(history.leaks.is_empty()));
+    // Here a rollback equals one that a user's `Counts` has rejected. It is no resend.
+    let twins = 1_799_216_818_077_270;
+    each((0..150).chain([regression, twins]), |_, _| {}, |history| assert!(history.leaks.is_empty()));
 }
 
 #[test]

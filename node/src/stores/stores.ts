@@ -103,8 +103,8 @@ export interface RecordRequest {
 
 /** Cloudflare's errors for an exhausted quota or capacity. Traffic can cause them, so they must not fail open. */
 const EXHAUSTED = /free tier|spending cap|back off|Too many (sub|API )requests|SQLITE_(FULL|TOOBIG)/;
-/** This side has parsed the policy string, so the other side rejects it only if it runs an older version. */
-const UNKNOWN_POLICY = /\(at offset \d+\)/;
+/** The other side rejects a policy string or a message of this side only if it runs an older version. */
+const OUTDATED = /\(at offset \d+\)|message is unknown/;
 
 /**
  * Creates a store whose `send` delivers each message to `applyToRecord` and returns the reply. An error with
@@ -118,7 +118,7 @@ export function recordStore(description: string, send: (request: RecordRequest) 
     } catch (error) {
       const { overloaded, message: cause } = Object(error);
       if (EXHAUSTED.test(cause)) return `exhausted: ${cause}`;
-      if (UNKNOWN_POLICY.test(cause)) return "outdated: it does not know this policy. Update ratelimit-rs there";
+      if (OUTDATED.test(cause)) return "outdated: it does not know this policy or call. Update ratelimit-rs there";
       if (overloaded === true) return `busy: ${cause}`;
       throw error;
     }

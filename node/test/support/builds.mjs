@@ -9,6 +9,7 @@ const { files, saved_files: savedFiles, quota_files: quotaFiles, string_files: s
 const plain = files.map(({ file }) => read(file));
 export const vectors = [...plain, ...savedFiles.map(({ file }) => read(file))];
 export const quotaCases = quotaFiles.flatMap(({ file }) => read(file).cases);
+export const amendCases = read("index.json").amend_files.flatMap(({ file }) => read(file).cases);
 export const stringCases = stringFiles.flatMap(({ file }) => read(file).cases);
 
 /** The smallest number of steps that a complete run has. */

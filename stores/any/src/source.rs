@@ -90,6 +90,10 @@ impl OpenRequest<'_> {
 
     /// Creates the state that the handles of this limit share.
     pub(crate) fn limit(&self, backend: &dyn Backend) -> Result<Arc<Limit>, OpenError> {
+        #[cfg(not(target_os = "unknown"))]
+        if backend.profile().capabilities.max_identities().is_none() {
+            crate::exit::install_handler();
+        }
         Ok(Limit::new(self.name, self.policies, backend, self.settings.max_waiters, self.host.clock())?)
     }
 }

@@ -12,6 +12,7 @@ from refusal import Refused
 
 Says = str | int | None
 NEEDS = {"sweep": "table", "len": "table", "stats": "table", "save": "save", "restore": "save", "usage": "usage"}
+NEEDS["amend"] = "amend"
 
 
 def whole(made: dict) -> dict:
@@ -129,6 +130,9 @@ class Caller:
 
     def charge(self, now_ms: int, cost: int, says: Says = None, key: str = "a") -> int:
         return self._decide("charge", key, now_ms, says, cost=cost)
+
+    def amend(self, now_ms: int, permits: int, at_ms: int, says: Says = None, key: str = "a", age_ms: int = 0) -> int:
+        return self._decide("amend", key, now_ms, says, permits=permits, at_ms=at_ms, age_ms=age_ms)
 
     def block(self, now_ms: int, ms: int, says: Says = None, key: str = "a") -> int:
         return self._decide("block", key, now_ms, says, ms=ms)

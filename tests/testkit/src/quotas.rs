@@ -14,6 +14,7 @@ use crate::{Decision, Failure, Key, Limiter, Restored, Stats, Vectors};
 pub trait Quotas: Limiter + Sized {
     fn with_limits(&self, limits: &str) -> Result<Self, Failure>;
     fn charge(&self, key: &Key, cost: u64, now_ms: u64) -> Result<Decision, Failure>;
+    fn amend(&self, key: &Key, permits: i64, at_ms: u64, age_ms: u64, now_ms: u64) -> Result<Decision, Failure>;
     fn settle(&self, key: &Key, decision: &Decision, cost: u64, now_ms: u64) -> Result<i64, Failure>;
     fn block(&self, key: &Key, ms: u64, now_ms: u64) -> Result<Decision, Failure>;
     fn usage(&self, key: &Key, now_ms: u64) -> Result<Vec<Usage>, Failure>;
@@ -56,6 +57,8 @@ pub struct QuotaWorld {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Need {
+    /// The step `amend`, which charges as of an earlier time.
+    Amend,
     /// A view changes a token bucket.
     BucketViews,
     /// Time goes back.
@@ -97,6 +100,7 @@ enum Call {
     Check { key: Key, cost: u64, now_ms: u64 },
     Peek { key: Key, cost: u64, now_ms: u64 },
     Charge { key: Key, cost: u64, now_ms: u64 },
+    Amend { key: Key, permits: i64, at_ms: u64, age_ms: u64, now_ms: u64 },
     Block { key: Key, ms: u64, now_ms: u64 },
     Settle { key: Key, of: usize, cost: u64, now_ms: u64 },
     Refund { key: Key, of: usize, now_ms: u64 },
@@ -157,12 +161,19 @@ enum Answer {
 }
 
 /// Returns the committed worlds, and after them so many random ones of a seed, half as many with calendars, steps and
-/// usage, and half as many with views of buckets.
+/// usage, half as many with views of buckets, and half as many with late charges.
 pub fn worlds(seed: u64, random: usize) -> IoResult<Vec<QuotaWorld>> {
     let committed = Vectors::load_listed_as(|index| index.quota_files)?.into_iter().map(|(_, world)| world);
     let calendars = generated("--calendars", seed, random / 2)?;
     let buckets = generated("--buckets", seed, random / 2)?;
-    Ok(committed.chain(generated("--quotas", seed, random)?).chain(calendars).chain(buckets).collect())
+    let amendments = Vectors::load_listed_as(|index| index.amend_files)?.into_iter().map(|(_, world)| world);
+    let amendments = amendments.chain(generated("--amendments", seed, random / 2)?);
+    Ok(committed
+        .chain(generated("--quotas", seed, random)?)
+        .chain(calendars)
+        .chain(buckets)
+        .chain(amendments)
+        .collect())
 }
 
 /// Runs the worlds on limiters of `make`, and returns how many there were.
@@ -209,6 +220,9 @@ impl QuotaWorld {
             Call::Check { key, cost, now_ms } => Answer::Decision(limiter.check(key, *cost, *now_ms)?),
             Call::Peek { key, cost, now_ms } => Answer::Decision(limiter.peek(key, *cost, *now_ms)?),
             Call::Charge { key, cost, now_ms } => Answer::Decision(limiter.charge(key, *cost, *now_ms)?),
+            Call::Amend { key, permits, at_ms, age_ms, now_ms } => {
+                Answer::Decision(limiter.amend(key, *permits, *at_ms, *age_ms, *now_ms)?)
+            }
             Call::Block { key, ms, now_ms } => Answer::Decision(limiter.block(key, *ms, *now_ms)?),
             Call::Settle { key, of, cost, now_ms } => {
                 Answer::Change(limiter.settle(key, self.made(*of), *cost, *now_ms)?)

@@ -39,6 +39,7 @@ pub(crate) struct Index {
     pub(crate) string_files: Vec<Listed>,
     pub(crate) lease_files: Vec<Listed>,
     pub(crate) bucket_files: Vec<Listed>,
+    pub(crate) amend_files: Vec<Listed>,
 }
 
 #[derive(Deserialize)]

@@ -26,7 +26,7 @@ pub(crate) struct LogContext<'a> {
     pub(crate) is_damaged: Cell<bool>,
 }
 
-/// The grants of a record. Only one written for a version 1 file can exceed the inline capacity.
+/// The grants of a record. Only one written for a version 1 file, or by a late charge, can exceed the inline capacity.
 pub(crate) type GrantBuffer = SmallVec<Grant, { SHORT + 1 }>;
 
 #[derive(Default)]
@@ -91,7 +91,8 @@ impl<'a> Grants<'a> {
 
     /// Chooses the grants that go to the tree because the record has too many; returns whether there are any.
     pub(crate) fn plan_move(&mut self) -> bool {
-        if self.len() > SHORT {
+        // A late charge takes later grants off the tree's end. The tree can grow again once it is stored without them.
+        if self.len() > SHORT && self.kept.end == self.tree.positions.end {
             self.moving = self.newer().len().saturating_sub(1) / LEAF * LEAF;
         }
         self.moving > 0

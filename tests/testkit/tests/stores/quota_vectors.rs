@@ -1,4 +1,4 @@
-//! Each store has the views, charges, blocks and `check_all` of the model.
+//! Each store has the views, charges, late charges, blocks and `check_all` of the model.
 
 use crate::decisions::{Tested, decided, wrong};
 use crate::for_stores;
@@ -6,6 +6,7 @@ use crate::store::{Kind, Store, open};
 use crate::subject::{BorrowedKey, given, plain_all, plain_usage};
 use ratelimit_any::{AsKey, Handle};
 use ratelimit_core::ManualClock;
+use ratelimit_core::driver::{Amendment, Operation};
 use ratelimit_testkit::quotas::{Decisions, Need, QuotaWorld, Quotas, Usage, assert_worlds, worlds};
 use ratelimit_testkit::{Decision, Failure, Key, seed};
 use std::sync::LazyLock;
@@ -19,6 +20,12 @@ impl Quotas for Tested {
 
     fn charge(&self, key: &Key, cost: u64, now_ms: u64) -> Result<Decision, Failure> {
         self.0.start_charge(BorrowedKey::of(key).as_key(), cost, Some(now_ms)).wait().map(decided).map_err(wrong)
+    }
+
+    fn amend(&self, key: &Key, permits: i64, at_ms: u64, age_ms: u64, now_ms: u64) -> Result<Decision, Failure> {
+        let (key, amendment) = (BorrowedKey::of(key), Amendment { permits, at_ms, age_ms });
+        let reply = self.0.start(Operation::Amend { key: key.as_key(), amendment }, Some(now_ms)).wait();
+        reply.map(|reply| decided(reply.decision())).map_err(wrong)
     }
 
     fn settle(&self, key: &Key, decision: &Decision, cost: u64, now_ms: u64) -> Result<i64, Failure> {
@@ -47,7 +54,7 @@ fn every_world_holds(kind: Kind) {
         available.push(Need::Table);
     }
     if kind != Kind::Cluster {
-        available.push(Need::BucketViews);
+        available.extend([Need::Amend, Need::BucketViews]);
     }
     let ran = assert_worlds(WORLDS.iter().filter(|world| world.needs_only(&available)), |setup| {
         let mut options = store.options_for_a_world(setup.max_identities);

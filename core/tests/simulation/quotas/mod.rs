@@ -1,6 +1,9 @@
-//! Invariant 26: after an outage, the store has the true cost of every job, whoever granted its estimate.
+//! Runs in which callers also settle and refund their charges, and invariant 26: after an outage, the store has the true
+//! cost of every job, whoever granted its estimate.
 //!
-//! These runs have one long window, and faults that leave no doubt about whether the store has executed a request.
+//! That takes one long window, and faults that leave no doubt about whether the store has executed a request. The other
+//! files vary these runs.
+
 
 use crate::history::{CallRecord, History, NEVER, Request, Slot};
 use crate::random::Random;
@@ -86,13 +89,14 @@ fn used(requests: &[&Request]) -> i64 {
     let change = |request: &&Request| match (request.operation, request.reply) {
         (Operation::Decide { take: true, .. } | Operation::Charge { .. }, Some(reply)) => reply.change(),
         (Operation::Refund { .. } | Operation::Release { .. }, Some(reply @ Reply::Count(_))) => reply.change(),
-        _ => 0,
+        (_, Some(_)) => request.amended(),
+        (_, None) => 0,
     };
     requests.iter().map(change).sum()
 }
 
-/// Returns what the jobs of a process have cost a key. `None` if a loss that the README lists may have changed that.
-fn true_cost(history: &History<'_>, slot: Slot) -> Option<i64> {
+/// Returns the charges and the allowed checks of a process. `None` if the driver cannot tell two of them apart.
+fn jobs<'a>(history: &'a History<'_>, slot: Slot) -> Option<Vec<(&'a CallRecord, Decision)>> {
     let mut jobs: Vec<(&CallRecord, Decision)> = Vec::new();
     for made in history.deliveries().filter(|made| made.slot == slot) {
         if made.call.is(&[Verb::Charge]) || (made.call.is(&[Verb::Check]) && made.decision.is_allowed()) {
@@ -102,9 +106,17 @@ fn true_cost(history: &History<'_>, slot: Slot) -> Option<i64> {
     let is_twin = |(call, decision): &(&CallRecord, Decision)| {
         decision.degraded && jobs.iter().any(|(other, its)| other.id != call.id && its == decision)
     };
-    if jobs.iter().any(is_twin) {
-        return None;
-    }
+    if jobs.iter().any(is_twin) { None } else { Some(jobs) }
+}
+
+/// Returns whether the process has not learned if the store has executed a request.
+fn is_in_doubt(request: &Request) -> bool {
+    !request.is_probe() && (request.read == NEVER || request.is_in_doubt())
+}
+
+/// Returns what the jobs of a process have cost a key. `None` if a loss that the README lists may have changed that.
+fn true_cost(history: &History<'_>, slot: Slot) -> Option<i64> {
+    let mut jobs = jobs(history, slot)?;
     let mut total = 0;
     for call in history.calls_for(slot) {
         let Some(held) = call.held else { continue };
@@ -132,8 +144,9 @@ fn judge(history: &History<'_>) -> Vec<(u8, bool)> {
     {
         let slot = Slot { process, limit: 0, key };
         let requests: Vec<_> = history.requests_for(slot).collect();
-        let is_in_doubt = |request: &&Request| !request.is_probe() && (request.read == NEVER || request.is_in_doubt());
-        let Some(expected) = true_cost(history, slot).filter(|_| !requests.iter().any(is_in_doubt)) else { continue };
+        let Some(expected) = true_cost(history, slot).filter(|_| !requests.iter().copied().any(is_in_doubt)) else {
+            continue;
+        };
         let Some(last) = history.calls_for(slot).last() else { continue };
         assert!(
             used(&requests) == expected,

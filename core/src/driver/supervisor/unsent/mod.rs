@@ -1,0 +1,177 @@
+//! The charges and refunds that the store certainly lacks.
+//!
+//! The rule: **a write is sent late only with proof that the store lacks it, and only as of the time when it was made.**
+//!
+//! A refund has the time of its grant, and a charge becomes an [`Amendment`]. A write that was sent returns to the list
+//! only with new proof. Every other end is reported as a loss.
+//!
+//! | file | job |
+//! |---|---|
+//! | `list.rs` | keeps the writes in order, and bounds their number |
+//! | `sums.rs` | joins the charges of a key, and knows when a write no longer counts |
+//! | `receipts.rs` | lets the caller of a degraded `charge` refund or settle it |
+//! | `drain.rs` | chooses what is sent next, and handles the result. `../resend.rs` says when |
+//! | `losses.rs` | reports what the store may never get |
+
+mod drain;
+mod list;
+mod losses;
+mod receipts;
+mod sums;
+
+pub(in crate::driver) use drain::Drain;
+
+use crate::algorithm::Amendment;
+use crate::decision::Decision;
+use crate::driver::request::late_grants::Receipt;
+use crate::driver::supervisor::Supervisor;
+use crate::driver::supervisor::deny_cache::Ticket;
+use crate::driver::supervisor::limit::Limit;
+use crate::key::{KeyRef, OwnedKey};
+use crate::operation::Operation;
+use crate::sync::{AtomicU64, Lock, Ordering};
+use alloc::boxed::Box;
+use alloc::sync::Arc;
+use list::List;
+use sums::{Horizon, Write};
+
+#[derive(Default)]
+pub(crate) struct UnsentWrites {
+    list: Lock<List>,
+    /// How many writes are kept or in flight. Like the next two fields, it is read without the lock.
+    len: AtomicU64,
+    /// When the store has last confirmed a resend.
+    confirmed_ms: AtomicU64,
+    /// The deadline of the handle that has kept the last write, or 0 if that resends nothing in the background.
+    #[cfg(feature = "std")]
+    background_deadline_ms: AtomicU64,
+}
+
+impl UnsentWrites {
+    #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    #[inline]
+    pub(super) fn len(&self) -> u64 {
+        self.len.load(Ordering::Relaxed)
+    }
+}
+
+impl Limit {
+    /// Returns how many charges and refunds wait to be resent, or are being resent.
+    pub fn unsent_writes(&self) -> u64 {
+        self.unsent.len()
+    }
+
+    /// Returns when the store has last confirmed a resent charge or refund, or 0.
+    pub fn last_resent_ms(&self) -> u64 {
+        self.unsent.confirmed_ms.load(Ordering::Relaxed)
+    }
+
+    /// Ends the pause after a failed resend, because the process is about to exit. Returns how long it should wait for a
+    /// resend to be confirmed, which is 0 if nothing is resent in the background.
+    #[cfg(feature = "std")]
+    pub fn hurry_resends(&self) -> u64 {
+        *self.backoff.lock() = super::resend::Backoff::default();
+        self.unsent.background_deadline_ms.load(Ordering::Relaxed)
+    }
+
+    /// Drops the charges of a key, or those of all keys, when a reset starts. Its refunds are needed until the reset is
+    /// `confirmed`, with the number of its request. That drops the writes of earlier requests, and leaves later ones.
+    pub(in crate::driver) fn forget_unsent(&self, key: Option<KeyRef<'_>>, confirmed: Option<u64>) {
+        if self.unsent.is_empty() {
+            return;
+        }
+        self.update_unsent(|list| {
+            let range = key.map_or(0..list.writes.len(), |key| list.range(key));
+            list.remove(range, &mut |write| confirmed.map_or(write.is_sum(), |reset| write.request < reset));
+        });
+    }
+
+    fn update_unsent<T>(&self, change: impl FnOnce(&mut List) -> T) -> T {
+        let mut list = self.unsent.list.lock();
+        let result = change(&mut list);
+        self.publish(&mut list);
+        result
+    }
+
+    /// Updates what calls read without the lock.
+    #[inline(never)]
+    fn publish(&self, list: &mut List) {
+        self.unsent.len.store(list.free_if_empty(), Ordering::Relaxed);
+        if !list.losses.is_empty() {
+            self.warnings.note_pending();
+        }
+    }
+
+    /// Removes the expired writes. Returns whether any is left.
+    pub(super) fn holds_writes(&self) -> bool {
+        let horizon = self.horizon(None);
+        self.update_unsent(|list| list.compact(horizon));
+        !self.unsent.is_empty()
+    }
+
+    /// A time `at_ms` replaces the clocks of both the process and the store. This reads no clock of the user's, so a
+    /// thread of the store may call it.
+    fn horizon(&self, at_ms: Option<u64>) -> Horizon<'_> {
+        let shift_ms = if at_ms.is_some() { 0 } else { self.deny_cache.clock_shift_ms() };
+        let now_ms = at_ms.unwrap_or_else(|| self.clock.now_ms()).saturating_add_signed(shift_ms);
+        Horizon { policies: self.rules.records.policies(), now_ms, shift_ms, can_backdate: self.can_backdate }
+    }
+}
+
+impl Supervisor {
+    /// Returns how the store gets `share` permits of a degraded estimate. `None` if it gets none.
+    ///
+    /// A store that cannot backdate gets them as of now, unless the estimate has expired in every policy.
+    pub(in crate::driver) fn amendment_for(
+        &self,
+        estimate: &Decision,
+        share: u32,
+        at_ms: Option<u64>,
+    ) -> Option<Amendment> {
+        let horizon = self.limit.horizon(at_ms.or_else(|| self.given_time_ms()));
+        let made_ms = horizon.store_ms(estimate.at_ms);
+        if horizon.can_backdate() {
+            let age_ms = at_ms.unwrap_or_else(|| self.time_ms()).saturating_sub(estimate.at_ms);
+            return Some(Amendment { permits: share.into(), at_ms: made_ms, age_ms });
+        }
+        let is_counted = |index| horizon.now_ms < horizon.end_ms(self.rules().limits, index, 0, made_ms);
+        let now = Amendment { permits: share.into(), at_ms: horizon.now_ms, age_ms: 0 };
+        (0..self.policies().len()).any(is_counted).then_some(now)
+    }
+
+    /// Keeps a charge or a refund that the store certainly lacks, less what the caller of a `degraded` charge has withdrawn.
+    ///
+    /// It `is_late_grant` if its caller has left before its request has ended.
+    #[cold]
+    pub(in crate::driver) fn keep_unsent(
+        self: &Arc<Self>,
+        operation: Operation<OwnedKey>,
+        ticket: &Ticket,
+        degraded: Option<Decision>,
+        is_late_grant: bool,
+        at_ms: Option<u64>,
+    ) {
+        let limit = &self.limit;
+        let horizon = limit.horizon(at_ms);
+        let mut write = Box::new(Write::new(operation, self.rules().limits, ticket, horizon));
+        #[cfg(feature = "std")]
+        {
+            let deadline_ms = if self.resends_in_background() { self.settings.deadline_ms } else { 0 };
+            limit.unsent.background_deadline_ms.store(deadline_ms, Ordering::Relaxed);
+        }
+        limit.update_unsent(|list| {
+            let kept = if is_late_grant { limit.late_grants.arrive(ticket.number, None) } else { None };
+            match (degraded, kept) {
+                (Some(_), Some(kept)) => write.permits = kept.into(),
+                (Some(decision), None) => write.receipts = alloc::vec![Receipt::of(&decision)],
+                (None, _) => {}
+            }
+            list.add(write, horizon);
+        });
+        self.resend_in_background();
+    }
+}
