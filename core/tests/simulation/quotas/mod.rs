@@ -4,6 +4,9 @@
 //! That takes one long window, and faults that leave no doubt about whether the store has executed a request. The other
 //! files vary these runs.
 
+mod accounted;
+mod bounded;
+mod never_higher;
 
 use crate::history::{CallRecord, History, NEVER, Request, Slot};
 use crate::random::Random;
