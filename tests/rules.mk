@@ -66,7 +66,7 @@ simulate-cluster: ## Simulate 5,000 clusters with faults, or as many as SIMULATI
 search-web: build-venv-all build-wheel build-npm build-c build-examples ## Send 4,000 generated requests from new seeds, or REQUESTS, to each framework or those in ARGS
 	WEB_PREFIX="$(abspath $(TARGET))/prefix" $(PYTHON) tests/web/run.py --new --requests $(or $(REQUESTS),4000) $(ARGS)
 
-soak: build-wheel ## Pause and kill stores and processes, then recycle 1,000 workers. Eight minutes; SOAK=--help lists the options
+soak: build-wheel build-npm ## Pause and kill stores and processes, bill jobs against a ledger, and recycle 1,000 workers. Ten minutes; SOAK=--help lists the options
 	$(TARGET)/python/venv/bin/python tests/soak/soak.py $(SOAK)
 
 .PHONY: search-web soak mutants mutants-driver fuzz miri tsan test-latest host-kills simulate simulate-overload simulate-cluster

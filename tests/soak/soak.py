@@ -1,8 +1,9 @@
 """Runs processes with default options on each store, while they and their servers are paused, killed and restarted.
 
 It compares the permits with the bounds of the manual, and checks that memory, threads and descriptors stay level.
+Then it compares the cost of jobs in Redis and PostgreSQL with a ledger, for as long.
 Then it recycles a thousand workers through each shared store, which takes six minutes, and checks the store's size too.
-It needs Linux, redis-server, PostgreSQL and the Python package.
+It needs Linux, redis-server, PostgreSQL, and the Python and npm packages.
 """
 
 import argparse
@@ -21,6 +22,7 @@ import bounds
 from programs import Program
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import ledger
 import postgres
 import recycling
 import redis_server
@@ -150,7 +152,7 @@ async def main() -> int:
     parser.add_argument("--seed", type=int, default=1, help="chooses the faults (default: 1)")
     parser.add_argument("--store", choices=STORES, action="append", help="only this store (default: all)")
     parser.add_argument("--workers", type=int, default=1000, help="how many are recycled (default: 1000)")
-    parser.add_argument("--only", choices=("faults", "recycling"), help="only this part (default: both)")
+    parser.add_argument("--only", choices=("faults", "ledger", "recycling"), help="only this part (default: all)")
     arguments = parser.parse_args()
     if arguments.seconds < 60:
         parser.error(f"--seconds is {arguments.seconds}, must be at least 60")
@@ -158,14 +160,21 @@ async def main() -> int:
         parser.error(f"--workers is {arguments.workers}, must be at least 1000")
     if arguments.only == "recycling" and arguments.store == ["memory"]:
         parser.error("workers do not share memory, so choose another --store")
+    if arguments.only == "ledger" and not set(arguments.store or STORES) & set(ledger.STORES):
+        parser.error("the ledger needs --store redis or postgres")
     folder = Path(tempfile.mkdtemp(prefix="ratelimit-soak-"))
     print(f"After a failure the logs stay in {folder}")
     stores, results = arguments.store or STORES, []
-    if arguments.only != "recycling":
+    if arguments.only in (None, "faults"):
         print(f"Faults for {arguments.seconds} s with seed {arguments.seed}", flush=True)
         runs = [soak(store, folder / store, arguments.seed, arguments.seconds) for store in stores]
         results += await asyncio.gather(*runs)
-    if arguments.only != "faults":
+    if arguments.only in (None, "ledger"):
+        print(f"Jobs against a ledger for {arguments.seconds} s with seed {arguments.seed}", flush=True)
+        pairs = [(store, language) for store in stores if store in ledger.STORES for language in ledger.LANGUAGES]
+        runs = [ledger.trial(*pair, folder / "-".join(pair), arguments.seed, arguments.seconds) for pair in pairs]
+        results += await asyncio.gather(*runs)
+    if arguments.only in (None, "recycling"):
         print(f"Recycling {arguments.workers} workers", flush=True)
         shared = [store for store in stores if store in recycling.STORES]
         runs = [recycling.recycle(store, folder / f"{store}-recycling", arguments.workers) for store in shared]
