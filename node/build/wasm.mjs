@@ -52,7 +52,7 @@ export function buildModule() {
   const runGlue = (...args) => run("cargo", ["run", "--quiet", "--locked", ...glue, "--", ...args], { env: { RUSTFLAGS: "" } });
   runGlue("split", built, out);
   const parts = readdirSync(join(out, "parts"));
-  for (const part of parts) optimize(join(out, "parts", part), join(out, part), ["--always-inline-max-function-size", "6", "--flatten", "--rereloop", "-Oz", "-Oz"]);
+  for (const part of parts) optimize(join(out, "parts", part), join(out, part), ["--always-inline-max-function-size", "6", "--flatten", "--rereloop", "-Oz", "--flatten", "--rereloop", "-Oz", "-Oz"]);
   runGlue("align", ...parts.map((part) => join(out, part)));
 }
 
