@@ -15,17 +15,17 @@ function inRecords({ applyToRecord, recordStore }, receive) {
 
 const usageOf = ({ used, remaining, resetAfterMs, reset_after_ms = resetAfterMs }) => [used, remaining, reset_after_ms];
 
-for (const [build, { ManualClock, internal, onWarning, shared }] of builds) {
+for (const [build, { internal, onWarning, shared }] of builds) {
   test(`${build}: records take late charges as the vectors say`, async () => {
     let amendments = 0;
     for (const { name, limiters, steps } of amendCases) {
       if (limiters.some((it) => it.lockout_ms) || steps.some(({ op }) => op === "check_all")) continue;
-      // Only the driver sends an amendment, so it replaces the first two lines of a charge's message.
-      let amendment;
-      const store = inRecords(internal, (message) => (amendment ? message.replace(/^.*\n.*/, amendment) : message));
-      const [clock, decisions] = [new ManualClock(), []];
+      // A message starts with its call, numbers and time. Only the driver sends an amendment, so that replaces a charge.
+      let [amendment, nowMs] = [false, 0];
+      const store = inRecords(internal, (message) => message.replace(/^(.*\n.*)\n.*/, `${amendment || "$1"}\n${nowMs}`));
+      const decisions = [];
       const all = limiters.map(({ limits }, index) =>
-        shared(limits, { name: `${name}-${index}`, store, clock, refusalMemoryMs: 0 }),
+        shared(limits, { name: `${name}-${index}`, store, refusalMemoryMs: 0 }),
       );
       for (const [at, step] of steps.entries()) {
         const {
@@ -36,7 +36,7 @@ for (const [build, { ManualClock, internal, onWarning, shared }] of builds) {
           expect,
         } = step;
         const limiter = step.view === undefined ? all[step.limiter] : all[step.limiter].withLimits(step.view);
-        clock.set(step.now_ms ?? clock.nowMs());
+        nowMs = step.now_ms ?? nowMs;
         amendment =
           op === "amend" && `amend\n${Math.max(0, permits)} ${Math.max(0, -permits)} ${step.at_ms} ${step.age_ms}`;
         if (op === "usage")

@@ -19,8 +19,8 @@ use alloc::vec::Vec;
 use core::mem;
 use core::task::Waker;
 
-/// How many resends can be in flight on a store's own connections. Each success allows one more.
-const MAX_IN_FLIGHT: usize = 64;
+/// How many resends can be in flight on a store's own connections. Each success allows one more. WebAssembly has no such store.
+const MAX_IN_FLIGHT: usize = if cfg!(feature = "std") { 64 } else { 1 };
 /// A new failure loses the calls in flight. An outage with up to `FEW_CALLS` therefore risks one at a time, and a longer
 /// one risks one more for each `CALLS_PER_RISK`.
 const FEW_CALLS: u32 = 10_000;
@@ -50,18 +50,19 @@ pub(super) struct Resend {
 impl List {
     /// Takes the first write of the next key, or a part of it, if there is room for another in flight.
     fn take_next(&mut self, horizon: Horizon<'_>, clock_ms: u64) -> Option<Box<Write>> {
-        let awaited = self.resends.in_flight.iter().filter(|resend| clock_ms < resend.overdue_ms);
-        let in_flight = awaited.clone().count();
-        let risked = awaited.map(|resend| resend.write.calls).fold(0, u32::saturating_add);
-        let room = (1 + self.calls.saturating_sub(FEW_CALLS) / CALLS_PER_RISK).saturating_sub(risked);
-        if room == 0 || in_flight >= MAX_IN_FLIGHT.min(self.resends.successes + 1) {
+        let (mut in_flight, mut room) = (0, 1 + self.calls.saturating_sub(FEW_CALLS) / CALLS_PER_RISK);
+        for resend in self.resends.in_flight.iter().filter(|resend| clock_ms < resend.overdue_ms) {
+            in_flight += 1;
+            room = room.saturating_sub(resend.write.calls);
+        }
+        if room == 0 || in_flight >= MAX_IN_FLIGHT || in_flight > self.resends.successes {
             return None;
         }
         // A key sends one write at a time.
         for _ in 0..=in_flight {
             let start = self.turn_to_next_key(horizon)?;
             let key = self.writes[start].key();
-            if self.resends.in_flight.iter().any(|resend| clock_ms < resend.overdue_ms && resend.write.key() == key) {
+            if in_flight > 0 && self.resends.in_flight.iter().any(|resend| resend.write.key() == key) {
                 continue;
             }
             let mut write = self.writes.remove(start);

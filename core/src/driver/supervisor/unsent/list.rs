@@ -2,11 +2,12 @@
 
 use super::drain::Resends;
 use super::losses::Losses;
-use super::sums::{Horizon, Write, name};
+use super::sums::{Horizon, Write};
 use crate::driver::request::late_grants::MAX_GRANTS;
 use crate::key::KeyRef;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::cmp::Ordering;
 use core::mem;
 use core::ops::Range;
 
@@ -15,7 +16,7 @@ const MAX_WRITES: usize = 100_000;
 
 #[derive(Default)]
 pub(super) struct List {
-    /// Sorted by [`Write::place`]. A tree would add 4 kB to the WebAssembly module.
+    /// Sorted by key, and then by [`Write::place`]. A tree would add 4 kB to the WebAssembly module.
     #[expect(clippy::vec_box, reason = "an insertion moves only pointers")]
     pub(super) writes: Vec<Box<Write>>,
     pub(super) resends: Resends,
@@ -28,11 +29,23 @@ pub(super) struct List {
     pub(super) losses: Losses,
 }
 
+/// Returns what a key is sorted by.
+fn name(key: KeyRef<'_>) -> (&[u8], bool) {
+    (key.bytes(), key.is_parts())
+}
+
 impl List {
     /// Returns where the writes of a key are.
     pub(super) fn range(&self, key: KeyRef<'_>) -> Range<usize> {
-        let start = self.writes.partition_point(|write| name(write.key()) < name(key));
-        start..self.writes.partition_point(|write| name(write.key()) <= name(key))
+        self.count(key, &|_| false)..self.count(key, &|_| true)
+    }
+
+    /// Returns how many writes have an earlier key, or have this key and satisfy `is_earlier`.
+    fn count(&self, key: KeyRef<'_>, is_earlier: &dyn Fn(&Write) -> bool) -> usize {
+        self.writes.partition_point(|write| match name(write.key()).cmp(&name(key)) {
+            Ordering::Equal => is_earlier(write),
+            order => order.is_lt(),
+        })
     }
 
     /// Adds the write of a new call.
@@ -56,7 +69,7 @@ impl List {
             // A full list gives up the shorter policies of a charge, before it gives up the longest.
             horizon.now_ms = write.last_end_ms(horizon) - 1;
         }
-        let index = self.writes.partition_point(|other| other.place() <= write.place());
+        let index = self.count(write.key(), &|other| other.place() <= write.place());
         let mut neighbors = self.writes.iter_mut().take(index + 1).skip(index.saturating_sub(1));
         if neighbors.any(|other| other.absorb(&mut write, horizon)) {
             return;

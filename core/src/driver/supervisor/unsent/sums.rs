@@ -57,11 +57,6 @@ pub(super) fn permits_of<K>(operation: &Operation<K>) -> i64 {
     }
 }
 
-/// Returns what a key is sorted by.
-pub(super) fn name(key: KeyRef<'_>) -> (&[u8], bool) {
-    (key.bytes(), key.is_parts())
-}
-
 impl Horizon<'_> {
     /// Only the cluster cannot backdate, and WebAssembly has none.
     pub(super) fn can_backdate(self) -> bool {
@@ -125,15 +120,15 @@ impl Write {
         self.permits > 0
     }
 
-    /// Returns what the list is sorted by.
-    pub(super) fn place(&self) -> ((&[u8], bool), bool, Limits, u64) {
-        (name(self.key()), self.is_last, self.limits, self.made_ms)
+    /// Returns what the writes of a key are sorted by.
+    pub(super) fn place(&self) -> (bool, Limits, u64) {
+        (self.is_last, self.limits, self.made_ms)
     }
 
     /// Returns the request that carries it now.
     pub(super) fn to_send(&self, horizon: Horizon<'_>) -> Operation<OwnedKey> {
         if !self.is_sum() {
-            return self.operation.clone();
+            return self.operation.copy();
         }
         let at_ms = horizon.store_ms(self.made_ms);
         let amendment = Amendment { permits: self.permits, at_ms, age_ms: horizon.now_ms.saturating_sub(at_ms) };
@@ -212,6 +207,6 @@ impl Write {
         };
         self.calls -= calls;
         self.permits -= permits;
-        Some(Box::new(Write { operation: self.operation.clone(), permits, calls, receipts, ..*self }))
+        Some(Box::new(Write { operation: self.operation.copy(), permits, calls, receipts, ..*self }))
     }
 }
