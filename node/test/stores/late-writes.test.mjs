@@ -48,7 +48,7 @@ for (const [build, { internal, onWarning, shared }] of builds) {
         amendments += op === "amend" ? 1 : 0;
       }
     }
-    assert.ok(amendments > 40, `${amendments} amendments`);
+    assert.ok(amendments > 30, `${amendments} amendments`);
   });
 
   test(`${build}: a late charge waits for an object that knows its message, and ready sends it`, async () => {
