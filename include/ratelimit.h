@@ -900,8 +900,8 @@ ratelimit_status ratelimit_remaining(const ratelimit_limiter *limiter,
                                      uint32_t *remaining);
 
 /**
- * Releases the permits of an allowed decision, unless time already has: its window has ended, or its bucket has
- * refilled.
+ * Releases the permits of an allowed decision, unless its window has ended. A bucket gets them back up to its
+ * capacity.
  *
  * Other decisions release nothing. A key never rises above its limit, even if a decision is refunded twice.
  *

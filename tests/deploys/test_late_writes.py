@@ -5,7 +5,10 @@ import sys
 import time
 
 import ratelimit
+import redis
 from processes import Processes, redis_server, until
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 LIMIT = "sliding 1000/day"
 # It charges, and exits when its input ends.
@@ -59,6 +62,47 @@ class Rejections(Processes):
         self.charge_while_rejected(
             server.url, lambda: server.sql(full), lambda: server.sql("DROP TRIGGER fail ON ratelimit.records_v1")
         )
+
+    def test_a_swap_store_that_cannot_load(self):
+        values, failures = {}, []
+
+        def load(key):
+            if failures:
+                raise failures[0]
+            return values.get(key)
+
+        def swap(key, old, new, _expires_at_ms):
+            is_current = values.get(key) == old
+            if is_current:
+                values[key] = new
+            return is_current
+
+        store = ratelimit.swap_store(load, swap, max_concurrency=1)
+        self.charge_while_rejected(store, lambda: failures.append(ConnectionError("gone")), failures.clear)
+
+    def test_jobs_whose_checks_redis_py_could_not_send(self):
+        server = self.stack.enter_context(redis_server.running())
+        client = self.stack.enter_context(redis.Redis("127.0.0.1", server.port, retry=Retry(NoBackoff(), retries=0)))
+        tokens = open_tokens(ratelimit.redis_through(client.execute_command))
+        server.kill()
+        with self.assertLogs("ratelimit"):
+            jobs = {key: tokens.check(key, cost=10) for key in "abc"}
+            server.start()
+            for key, estimate in jobs.items():
+                tokens.settle(key, estimate, 8)
+            tokens.ready(60)
+        self.assertEqual([tokens.usage(key)[0].used for key in jobs], [8, 8, 8])
+
+    def test_a_refund_through_a_view_without_permits(self):
+        client, url = self.redis(None, "--min-replicas-to-write", "1")
+        tokens = open_tokens(url)
+        with self.assertLogs("ratelimit"):
+            charged = tokens.charge("ada", 10)
+            client.config_set("min-replicas-to-write", 0)
+            tokens.ready(60)
+        self.assertEqual(tokens.usage("ada")[0].used, 10)
+        tokens.with_limits("sliding 0/day").refund("ada", charged)
+        until(lambda: tokens.usage("ada")[0].used == 0)
 
 
 class Exits(Processes):

@@ -26,7 +26,13 @@ NODE_MODULES = HERE.parents[1] / "node/test/node_modules"
 STORES = ("redis", "postgres")
 LANGUAGES = ("python", "node")
 MONTH = "10000000/month"
-LIMITS = (MONTH, f"400/second; {MONTH}", "sliding 100000/day by hour", f"sliding 600/4s; {MONTH}", "bucket 1500 + 10/second")
+LIMITS = (
+    MONTH,
+    f"400/second; {MONTH}",
+    "sliding 100000/day by hour",
+    f"sliding 600/4s; {MONTH}",
+    "bucket 1500 + 10/second",
+)
 CLIENTS, MAX_COST = 5, 80
 # A connection that breaks leaves its requests in doubt: one of each client, as many settlements, and a resend.
 MAX_IN_DOUBT = (2 * CLIENTS + 1) * MAX_COST

@@ -195,8 +195,8 @@ pub unsafe extern "C" fn ratelimit_remaining(
     })
 }
 
-/// Releases the permits of an allowed decision, unless time already has: its window has ended, or its bucket has
-/// refilled.
+/// Releases the permits of an allowed decision, unless its window has ended. A bucket gets them back up to its
+/// capacity.
 ///
 /// Other decisions release nothing. A key never rises above its limit, even if a decision is refunded twice.
 ///

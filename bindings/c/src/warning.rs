@@ -7,7 +7,7 @@ use core::cell::Cell;
 use core::ffi::{CStr, c_char, c_void};
 use core::mem::ManuallyDrop;
 use core::sync::atomic::{AtomicU64, Ordering};
-use ratelimit_any::{admit_to_log, log_line, uncancellable};
+use ratelimit_any::{admit_to_log, log_line, silence_exit, uncancellable};
 use std::ffi::CString;
 use std::sync::{PoisonError, RwLock};
 
@@ -44,6 +44,7 @@ pub type ratelimit_warning_fn =
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ratelimit_on_warning(warning: ratelimit_warning_fn, context: *mut c_void) -> ratelimit_status {
     *PROCESS_CALLBACK.write().unwrap_or_else(PoisonError::into_inner) = Some(WarningCallback::new(warning, context));
+    silence_exit();
     ratelimit_status::RATELIMIT_OK
 }
 

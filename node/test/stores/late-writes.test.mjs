@@ -1,7 +1,12 @@
-// Late charges in a store of records, such as a Durable Object, in both builds.
+// Late charges through a Redis client and in a store of records, such as a Durable Object, in both builds.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Redis } from "ioredis";
+import { createClient } from "redis";
 import { amendCases, builds } from "../support/builds.mjs";
+import { startRedis } from "../support/redis.mjs";
 
 /** Keeps records as a Durable Object does. `receive` can change a message, or throw. */
 function inRecords({ applyToRecord, recordStore }, receive) {
@@ -15,14 +20,16 @@ function inRecords({ applyToRecord, recordStore }, receive) {
 
 const usageOf = ({ used, remaining, resetAfterMs, reset_after_ms = resetAfterMs }) => [used, remaining, reset_after_ms];
 
-for (const [build, { internal, onWarning, shared }] of builds) {
+for (const [build, { internal, onWarning, redisThrough, shared }] of builds) {
   test(`${build}: records take late charges as the vectors say`, async () => {
     let amendments = 0;
     for (const { name, limiters, steps } of amendCases) {
       if (limiters.some((it) => it.lockout_ms) || steps.some(({ op }) => op === "check_all")) continue;
       // A message starts with its call, numbers and time. Only the driver sends an amendment, so that replaces a charge.
       let [amendment, nowMs] = [false, 0];
-      const store = inRecords(internal, (message) => message.replace(/^(.*\n.*)\n.*/, `${amendment || "$1"}\n${nowMs}`));
+      const store = inRecords(internal, (message) =>
+        message.replace(/^(.*\n.*)\n.*/, `${amendment || "$1"}\n${nowMs}`),
+      );
       const decisions = [];
       const all = limiters.map(({ limits }, index) =>
         shared(limits, { name: `${name}-${index}`, store, refusalMemoryMs: 0 }),
@@ -67,6 +74,35 @@ for (const [build, { internal, onWarning, shared }] of builds) {
       state = next;
       await tokens.ready(60_000);
       assert.equal((await tokens.usage("ada"))[0].used, used);
+    }
+  });
+
+  test(`${build}: charges that a client drops from its offline queue are kept`, async (context) => {
+    const { url, server } = await startRedis();
+    const ioredis = new Redis(url, { maxRetriesPerRequest: 0, retryStrategy: () => 10 }).on("error", () => {});
+    const nodeRedis = await createClient({ url, commandOptions: { timeout: 50 } })
+      .on("error", () => {})
+      .connect();
+    context.after(() => [ioredis.disconnect(), nodeRedis.destroy()]);
+    server.kill("SIGKILL");
+    await Promise.all([once(server, "exit"), once(nodeRedis, "error")]);
+    // ioredis proves nothing until the breaker is open, so its first charges are lost. Its probe is not.
+    for (const [send, unsent] of [
+      [(args) => ioredis.call(...args), 1],
+      [(args) => nodeRedis.sendCommand(args), 6],
+    ]) {
+      const warnings = [];
+      onWarning(({ message }) => warnings.push(message));
+      let sent = 0;
+      const tokens = shared("sliding 1000/day", {
+        name: `offline ${unsent}`,
+        store: redisThrough((args) => send(args, sent++)),
+      });
+      let charges = 0;
+      for (; sent < 6; charges++) await tokens.charge("ada", 1).then(() => sleep(50));
+      tokens.close();
+      await sleep(0);
+      assert.match(warnings.join("\n"), new RegExp(`has not received ${charges - 6 + unsent} charged`));
     }
   });
 }

@@ -237,7 +237,9 @@ impl Model {
                 let rule = "18 rounds: a reply comes from a value loaded after the call began, once that is swapped";
                 self.require(state == State::Applied(*reply), id, rule);
             }
-            Err(Failure::Error(_)) => self.require(state == State::Failed, id, "18 rounds: only a failed round fails"),
+            Err(Failure::Error(_) | Failure::Unavailable(_)) => {
+                self.require(state == State::Failed, id, "18 rounds: only a failed round fails")
+            }
             Err(failure) => {
                 let rule = "18 rounds: only an overdue or cancelled call ends without a round";
                 self.require(state == State::Queued && is_obsolete, id, rule);

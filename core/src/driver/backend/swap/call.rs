@@ -36,6 +36,10 @@ pub(super) struct Progress {
 }
 
 impl SwapCall {
+    pub(super) fn is_lease(&self) -> bool {
+        matches!(self.query, Query::Lease { .. })
+    }
+
     pub(super) fn new(query: Query<()>, backend: SwapBackend, times: Times) -> Arc<SwapCall> {
         Arc::new(SwapCall { query, backend, times, progress: Lock::default() })
     }

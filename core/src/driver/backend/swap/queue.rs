@@ -111,7 +111,9 @@ pub(super) enum RoundEnd {
     Applied { results: Vec<Result<Reply, Failure>>, has_swapped: bool },
     /// Nothing was written, because the value was no longer `old`.
     Lost { old: Option<String> },
-    /// `load` or `swap` has failed, or has not returned. The swap may still have been applied, so the calls are not retried.
+    /// `load` has failed, so nothing was written.
+    NotLoaded(String),
+    /// `swap` has failed, or a function has not returned. The swap may still have been applied, so the calls are not retried.
     Failed(String),
 }
 
@@ -224,7 +226,13 @@ impl SwapQueue {
                     }
                     results
                 }
-                RoundEnd::Failed(cause) => alloc::vec![Err(Failure::Error(cause)); calls.len()],
+                // A reservation repeats a request only after an `Error`, which may be that of a stale connection.
+                RoundEnd::NotLoaded(cause) if !calls.iter().any(|call| call.is_lease()) => {
+                    alloc::vec![Err(Failure::Unavailable(cause)); calls.len()]
+                }
+                RoundEnd::NotLoaded(cause) | RoundEnd::Failed(cause) => {
+                    alloc::vec![Err(Failure::Error(cause)); calls.len()]
+                }
                 RoundEnd::Lost { old } => {
                     if key_queue.count_loss(old) < MAX_UNEXPLAINED_LOSSES {
                         key_queue.requeue(calls);

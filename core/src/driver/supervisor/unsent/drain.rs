@@ -7,6 +7,7 @@ use crate::driver::call::{Call, Sleep, Step};
 use crate::driver::request::RequestOutcome;
 use crate::driver::request::in_flight::Fate;
 use crate::driver::request::late_grants::LateGrant;
+use crate::driver::request::mode::Mode;
 use crate::driver::supervisor::Supervisor;
 use crate::driver::timeout::LATE_MS;
 use crate::key::{AsKey, OwnedKey};
@@ -27,6 +28,8 @@ const FEW_CALLS: u32 = 10_000;
 const CALLS_PER_RISK: u32 = 256;
 /// How often `ready` looks at the list while others are sending it.
 const LOOK_MS: u64 = 5;
+/// How many open breakers one `ready` probes at most.
+const MAX_PROBES: u8 = 64;
 
 #[derive(Default)]
 pub(super) struct Resends {
@@ -116,6 +119,13 @@ impl Supervisor {
         })
     }
 
+    /// Reads the key of the last resend, even if its breaker is open.
+    fn probe_last_resend(self: &Arc<Self>, at_ms: Option<u64>) -> Option<Call<RequestOutcome>> {
+        let key = self.limit.update_unsent(|list| list.resends.key.clone())?;
+        let mode = Mode::Strict { timeout_ms: self.settings.deadline_ms, fails_fast: false };
+        Some(self.request(Operation::Remaining(key.as_key()), at_ms, mode))
+    }
+
     /// Returns the time as of which the store has counted a resend, if its reply is the `grant` of a sum.
     pub(in crate::driver) fn counted_ms<K>(&self, resend: &Operation<K>, grant: Option<Decision>) -> Option<u64> {
         let arrived_ms = grant?.at_ms;
@@ -149,7 +159,8 @@ impl Supervisor {
             if fate == Fate::Executed {
                 limit.unsent.confirmed_ms.store(clock_ms, Ordering::Relaxed);
             }
-            let late = counted_ms.map_or(LateGrant::InDoubt, |at_ms| LateGrant::Amended { at_ms });
+            let late =
+                counted_ms.map_or(LateGrant::InDoubt, |at_ms| LateGrant::Amended { at_ms, limits: write.limits });
             for receipt in mem::take(&mut write.receipts) {
                 list.receipts -= 1;
                 limit.late_grants.remember(write.key(), receipt, late, clock_ms);
@@ -173,10 +184,11 @@ impl Supervisor {
 pub(in crate::driver) struct Drain {
     call: Option<Call<RequestOutcome>>,
     began_ms: Option<u64>,
+    probes: u8,
 }
 
 impl Drain {
-    /// Ends when the list is empty, at `ends_ms`, when a resend fails, or when none is confirmed for a deadline.
+    /// Ends when the list is empty, at `ends_ms`, when a request fails, or when none is confirmed for a deadline.
     pub(in crate::driver) fn poll(
         &mut self,
         supervisor: &Arc<Supervisor>,
@@ -202,7 +214,16 @@ impl Drain {
             if limit.unsent.is_empty() || left_ms == 0 || now_ms > since_ms + supervisor.settings.deadline_ms {
                 break;
             }
-            self.call = supervisor.resend_unsent(0, at_ms);
+            self.call = match supervisor.resend_unsent(0, at_ms).map(Call::into_done) {
+                // The test key of `ready` has closed only the breaker of its own shard, and a resend is never a probe.
+                Some(Ok(RequestOutcome { failure: Some(_), .. })) if self.probes < MAX_PROBES => {
+                    self.probes += 1;
+                    supervisor.probe_last_resend(at_ms)
+                }
+                Some(Ok(outcome)) => Some(Call::done(outcome)),
+                Some(Err(in_flight)) => Some(in_flight),
+                None => None,
+            };
             if self.call.is_none() && !limit.unsent.is_empty() {
                 return Err(Sleep(Some(LOOK_MS.min(left_ms))));
             }

@@ -13,6 +13,8 @@ use core::ops::Range;
 
 /// How many writes a limit keeps. Refunds have as much room again, because a lost one overcharges its key.
 const MAX_WRITES: usize = 100_000;
+/// How often a full list looks for room.
+const FULL_COMPACTION_MS: u64 = 1_000;
 
 #[derive(Default)]
 pub(super) struct List {
@@ -22,6 +24,7 @@ pub(super) struct List {
     pub(super) resends: Resends,
     /// The length at which the list is compacted next.
     compact_at: usize,
+    compacted_ms: u64,
     /// How many calls were kept since the list was last empty.
     pub(super) calls: u32,
     /// How many receipts the writes have. The late grants must have room for them all.
@@ -50,6 +53,11 @@ impl List {
 
     /// Adds the write of a new call.
     pub(super) fn add(&mut self, write: Box<Write>, horizon: Horizon<'_>) {
+        let is_full = self.writes.len() >= MAX_WRITES || self.receipts >= MAX_GRANTS;
+        let is_due = horizon.now_ms.abs_diff(self.compacted_ms) >= FULL_COMPACTION_MS;
+        if self.writes.len() >= self.compact_at || (is_full && is_due) {
+            self.compact(horizon);
+        }
         self.calls = self.calls.saturating_add(1);
         self.receipts += write.receipts.len();
         // A charge that could not be withdrawn might overcharge its key, so it needs room for its receipt.
@@ -58,9 +66,6 @@ impl List {
 
     /// Inserts a write whose receipts are counted already, or joins it to a neighbor.
     pub(super) fn insert(&mut self, mut write: Box<Write>, mut horizon: Horizon<'_>) {
-        if self.writes.len() >= self.compact_at {
-            self.compact(horizon);
-        }
         if write.permits == 0 || write.has_expired(horizon) {
             return self.lose(&write);
         }
@@ -87,6 +92,7 @@ impl List {
             }
         }
         self.compact_at = self.writes.len() * 5 / 4 + 16;
+        self.compacted_ms = horizon.now_ms;
     }
 
     /// Records the end of a write that the store may never get.

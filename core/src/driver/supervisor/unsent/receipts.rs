@@ -84,7 +84,12 @@ impl Supervisor {
         match late {
             LateGrant::Granted(grant) if unused > 0 => self.discard(key, Decision { cost: unused, ..grant }, at_ms),
             LateGrant::Awaited | LateGrant::Granted(_) => {}
-            LateGrant::Amended { at_ms: counted_ms } => self.take_back(key, unused.into(), counted_ms, at_ms),
+            // The caller's view may have a limit of 0 by now, and would then store nothing.
+            LateGrant::Amended { at_ms: counted_ms, limits } => {
+                if let Some(view) = self.view_of(limits) {
+                    view.take_back(key, unused.into(), counted_ms, at_ms);
+                }
+            }
             // The store has either all of the permits or none, so it may lack one part or the other.
             LateGrant::InDoubt => {
                 self.limit.lose(kept.into(), decision.at_ms);
