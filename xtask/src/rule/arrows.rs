@@ -8,12 +8,9 @@ use crate::tree::{SourceFile, Tree};
 
 /// The modules of core's lower layers, from the bottom up. Every other module is in the layer above them, the driver's.
 const LAYERS: [(&str, &[&str]); 3] = [
-    ("algorithms", &["algorithm", "decimal", "decision", "error", "key", "policy", "record_format"]),
+    ("algorithms", &["algorithm", "decimal", "decision", "error", "key", "policy", "record_format", "store_only"]),
     ("table", &["clock", "hash", "sync", "table"]),
-    (
-        "limiter",
-        &["config", "limiter", "operation", "queue", "quota", "records", "saved", "store_only", "usage", "view"],
-    ),
+    ("limiter", &["config", "limiter", "operation", "queue", "quota", "records", "saved", "usage", "view"]),
 ];
 
 /// The modules of the driver, from the bottom up. Each of them is listed, so that a new one gets a layer.
