@@ -106,8 +106,9 @@ fn jobs<'a>(history: &'a History<'_>, slot: Slot) -> Option<Vec<(&'a CallRecord,
             jobs.push((made.call, made.decision));
         }
     }
+    let receipt = |it: &Decision| (it.at_ms, it.decided_by, it.limit, it.remaining, it.cost);
     let is_twin = |(call, decision): &(&CallRecord, Decision)| {
-        decision.degraded && jobs.iter().any(|(other, its)| other.id != call.id && its == decision)
+        decision.degraded && jobs.iter().any(|(other, its)| other.id != call.id && receipt(its) == receipt(decision))
     };
     if jobs.iter().any(is_twin) { None } else { Some(jobs) }
 }
@@ -161,7 +162,10 @@ fn judge(history: &History<'_>) -> Vec<(u8, bool)> {
             history.trace_until(last, NEVER, usize::MAX)
         );
         for call in history.calls_for(slot).filter(|call| call.is(&[Verb::Settle])) {
-            covered.push((call.held.unwrap().decided_by as u8, history.requests_of(call).any(|it| it.is_resent)));
+            // A sum does not show its calls.
+            let is_resent = history.own_requests(call, slot).all(|it| it.reply.is_none())
+                && requests.iter().any(|it| it.is_resent && it.sent > call.started);
+            covered.push((call.held.unwrap().decided_by as u8, is_resent));
         }
     }
     covered

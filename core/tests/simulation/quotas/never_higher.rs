@@ -167,7 +167,9 @@ fn judge_key(history: &History<'_>, key: usize) -> bool {
 #[test]
 fn late_writes_leave_no_policy_higher_than_timely_ones() {
     let (seeds, mut judged) = (sample(800), 0);
-    seeds::run(0..seeds, |seed| {
+    // Here a slow request overstates the store's clock, and the key's block keeps the age from correcting that.
+    let regression = 1_799_410_000_000_729;
+    seeds::run((0..u64::from(seeds)).chain([regression]), |seed| {
         let judge = |history: &History<'_>| (0..history.scenario.keys).filter(|key| judge_key(history, *key)).count();
         judged += simulate(scenario, seed, judge);
     });
