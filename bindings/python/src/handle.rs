@@ -273,7 +273,8 @@ impl Handle {
 
     /// Cancels all calls that are waiting for permits.
     ///
-    /// They raise `RuntimeError`, as does every later call that waits. Other methods keep working.
+    /// They raise `RuntimeError`, as does every later call that waits. Other methods keep working. With a store, it
+    /// warns of unsent charges and refunds.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
         exit::protect_thread();
         self.handle()?.close();

@@ -117,15 +117,15 @@ fn without_the_store_the_local_limiter_keeps_views_costs_and_blocks() {
 
 #[test]
 #[ignore = "needs redis"]
-fn charges_and_blocks_that_miss_the_store_reach_the_fallback_and_blocks_are_resent() {
+fn charges_and_blocks_that_miss_the_store_reach_the_fallback_and_are_resent() {
     for rule in [OnStoreError::Allow, OnStoreError::Deny] {
         let mut store = Store::start(Kind::Redis);
-        let (handle, fails_open) =
-            (open(&store.options().on_store_error(rule), "sliding 5/hour"), rule == OnStoreError::Allow);
         store.server = None;
+        let handle = open(&store.options().on_store_error(rule), "sliding 5/hour");
+        let fails_open = rule == OnStoreError::Allow;
         let [charged, blocked] =
             [handle.charge("ada", 9), handle.block("eve", HOUR_MS)].map(|call| call.wait().unwrap());
-        assert_eq!(charged.decided_by, if fails_open { DecidedBy::Local } else { DecidedBy::Nobody });
+        assert_eq!(charged.decided_by, DecidedBy::Local);
         assert_eq!((blocked.degraded, blocked.decided_by, blocked.blocked), (true, DecidedBy::Local, true));
         assert!(!store.warnings("cannot be used, so charges and blocks may be lost").is_empty());
         for key in ["ada", "eve"] {
@@ -143,8 +143,9 @@ fn charges_and_blocks_that_miss_the_store_reach_the_fallback_and_blocks_are_rese
         let other = open(&options, "sliding 5/hour");
         until(|| other.peek("eve").wait().unwrap().blocked);
         assert!(other.peek("eve").wait().unwrap().retry_after_ms < Some(HOUR_MS));
-        assert_eq!(handle.settle("ada", &uncounted, 2).wait(), Ok(2), "nobody had counted the estimate");
-        assert_eq!(handle.remaining("ada").wait(), Ok(3), "a charge is not resent");
+        until(|| other.usage("ada").wait().unwrap()[0].used == 9);
+        assert_eq!(handle.settle("bob", &uncounted, 2).wait(), Ok(2), "nobody had counted the estimate");
+        assert_eq!(handle.remaining("bob").wait(), Ok(3));
     }
 }
 
