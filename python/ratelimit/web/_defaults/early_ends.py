@@ -76,7 +76,8 @@ class EarlyEnds:
             return
         # The request was served, so it counts even above the limit.
         charged = await call(check, "charge", request.can_wait)
-        if not charged or charged.remaining < check.cost:
+        # A charge is allowed under every on_store_error, so only a peek shows whether the limit fails closed.
+        if not charged or charged.degraded or charged.remaining < check.cost:
             await self._look_up(check, request)
 
     async def _look_up(self, check: Check, request: Request) -> Decision:
