@@ -127,9 +127,9 @@ class Worker:
     async def call(self, verb: str, limit: int, key: str, cost: int, of: int | None = None) -> dict[str, Any]:
         assert self.process.stdin
         number = next(self.numbers)
-        reply = self.waiting[number] = asyncio.get_running_loop().create_future()
+        self.waiting[number] = asyncio.get_running_loop().create_future()
         self.process.stdin.write(json.dumps([number, verb, limit, key, cost, of]).encode() + b"\n")
-        return await asyncio.wait_for(reply, 60)
+        return await asyncio.wait_for(self.waiting[number], 60)
 
     async def end(self) -> None:
         assert self.process.stdin

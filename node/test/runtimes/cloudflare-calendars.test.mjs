@@ -59,5 +59,5 @@ test("an older object does not turn the limit off: the local fallback decides, a
   assert.deepEqual([denied.allowed, denied.decidedBy], [false, "nobody"]);
   const { code, message } = await call({ limit: "5/day", store: "Older" }, "usage", "ada");
   assert.equal(code, "not_ready");
-  assert.match(message, /update ratelimit-rs/);
+  assert.match(message, /Update ratelimit-rs/);
 });

@@ -95,13 +95,24 @@ fn shares_add_up_to_one_exact_limiter() {
         // 100 seconds before 15 November starts in UTC+01:45.
         let (mut processes, mut now_ms) = (Processes::new(&policies), 1_700_000_000_000);
         let mut taken = Vec::<(usize, Decision)>::new();
+        // The next leader can count permits again that were refunded to a bucket, until that has refilled.
+        let mut has_refunded_to_bucket = false;
         for step in 0..300 {
             now_ms += if random.one_in(3) { random.below(20) } else { random.below(600) };
             if random.one_in(30) {
                 now_ms += 20_000;
+                has_refunded_to_bucket = false;
             }
-            if random.one_in(5) {
+            if random.one_in(5) && !has_refunded_to_bucket {
                 processes.change_leader();
+            }
+            // A share ends once its buckets have been full, and a process without a share gets no refund.
+            let usage = records.usage(&record, now_ms).unwrap();
+            let is_full = |(policy, usage): (&Policy, &ratelimit_core::Usage)| {
+                matches!(policy, Policy::TokenBucket { .. }) && usage.used == 0
+            };
+            if policies.iter().zip(&usage).any(is_full) {
+                taken.clear();
             }
             let caller = usize::try_from(random.below(3)).unwrap();
             if random.one_in(8) && !taken.is_empty() {
@@ -114,6 +125,7 @@ fn shares_add_up_to_one_exact_limiter() {
                     Outcome::Refunded(permits, _) => assert_eq!(permits, expected, "{limit}, seed {seed}, step {step}"),
                     answer => panic!("{answer:?}"),
                 }
+                has_refunded_to_bucket = limit.contains("bucket");
                 continue;
             }
             let cost = if random.one_in(4) { 2 } else { 1 };
@@ -124,6 +136,9 @@ fn shares_add_up_to_one_exact_limiter() {
                 taken.push((caller, decision));
             }
         }
+        processes.change_leader();
+        let expected = records.decide(&mut record, now_ms, 1, true).unwrap();
+        assert!(processes.decide(0, now_ms, 1).remaining <= expected.remaining, "{limit}, seed {seed}");
     }
 }
 

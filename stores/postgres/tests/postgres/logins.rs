@@ -94,7 +94,8 @@ async fn without_tls_a_probe_finds_the_host_busy_and_the_login_is_replaced_once_
 async fn a_silent_host_has_failed_and_its_logins_are_replaced_with_a_growing_pause() {
     let queue = Queue::start(false).await;
     let failure = queue.use_for_three_minutes("").await;
-    assert_eq!(failure, StoreError::new(&failure).unexecuted());
+    // The last call ends with the login, or expires before that.
+    assert!([StoreError::new(&failure).unexecuted(), StoreError::not_sent()].contains(&failure), "{failure:?}");
     assert!((8..=18).contains(&queue.count()), "{} logins", queue.count());
 }
 
