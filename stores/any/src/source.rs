@@ -82,7 +82,7 @@ impl OpenRequest<'_> {
         let limit = self.limit(&*backend)?;
         // Memory has no fallback, and in WebAssembly every other store has an identity.
         #[cfg(not(target_os = "unknown"))]
-        if backend.as_limiter().is_none() {
+        if can_have_unsent_writes(&*backend) || (backend.as_limiter().is_none() && crate::registry::records_all()) {
             self.host.record(&limit, &backend);
         }
         Ok(Supervisor::new(limit, backend, self.settings.clone()))
@@ -91,7 +91,7 @@ impl OpenRequest<'_> {
     /// Creates the state that the handles of this limit share.
     pub(crate) fn limit(&self, backend: &dyn Backend) -> Result<Arc<Limit>, OpenError> {
         #[cfg(not(target_os = "unknown"))]
-        if backend.profile().capabilities.max_identities().is_none() {
+        if can_have_unsent_writes(backend) {
             crate::exit::install_handler();
         }
         Ok(Limit::new(self.name, self.policies, backend, self.settings.max_waiters, self.host.clock())?)
@@ -122,4 +122,10 @@ impl fmt::Debug for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Source")
     }
+}
+
+#[cfg(not(target_os = "unknown"))]
+fn can_have_unsent_writes(backend: &dyn Backend) -> bool {
+    let profile = backend.profile();
+    profile.has_quotas && profile.capabilities.max_identities().is_none()
 }
