@@ -79,6 +79,6 @@ class StoreRestarts(Processes):
             time.sleep(0.25)
             wrong = {key: used for key, cost in costs.items() if (used := tokens.usage(key)[0].used) != cost}
         self.assertLessEqual(len(wrong), MAX_IN_DOUBT, wrong)
-        # A job in doubt keeps its estimate, misses its charge, or has both. No write counts twice.
+        # A job in doubt has only its estimate, only its excess, or neither. Nothing counts twice.
         for key, used in wrong.items():
-            self.assertIn(used, (0, 1000, 1000 + costs[key]), key)
+            self.assertIn(used, (0, 1000, costs[key] - 1000), key)
