@@ -81,4 +81,5 @@ system=.
 # bash starts a background job with SIGINT ignored, which a newcomer's terminal does not.
 inside setpriv --reuid "$account" --regid "$account" --init-groups \
   env --default-signal --chdir="$home" HOME="$home" USER="$account" PATH="$home/.cargo/bin:/usr/bin" \
+  NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt \
   bash follow-readme.sh
