@@ -1,0 +1,165 @@
+//! The list of unsent writes: its bound, the order and pace of resends, and the reports of what is left.
+
+use super::{charge, charge_key, recover, refused, settle, start_resend, used};
+use crate::supervisor::world::{World, done};
+use ratelimit_core::driver::OnFailure::{Allow, Local};
+use ratelimit_core::driver::{Failure, Transport};
+use std::task::Waker;
+use std::time::Duration;
+
+#[test]
+fn an_hour_of_jobs_is_a_few_sums_for_each_key() {
+    let world = World::new("1000/second; sliding 9000/minute; 900000/day", Local);
+    for _ in 0..36_000 {
+        world.lose_connections(5);
+        let _ = charge(&world, 1, refused());
+        world.advance(100);
+    }
+    assert!(world.limit.unsent_writes() < 120, "{}", world.limit.unsent_writes());
+    world.server.health.answered(world.clock.now_ms(), false);
+    let _ = world.checked("bob", 1);
+    let usage = world.server.counts.usage("ada");
+    assert!((580..600).contains(&usage[1].used) && usage[2].used == 36_000, "{usage:?}");
+}
+
+#[test]
+fn a_lost_write_is_reported_with_its_permits_and_time() {
+    let world = World::new("10000/day", Allow);
+    world.advance(5);
+    let _ = charge(&world, 7, Some(Failure::Error("connection reset".into())));
+    let _ = world.checked("bob", 1);
+    let text = "may lack 7 charged and 0 refunded permits dated from 5 to 5 (Unix time in ms)";
+    assert!(world.warnings().iter().any(|it| it == text), "{:?}", world.warnings());
+}
+
+#[test]
+fn a_failed_shard_holds_up_no_other() {
+    let world = World::over(Transport::Shards(2), "10000/day", Allow);
+    // Only eve is on the second shard.
+    for key in ["eve"; 5].into_iter().chain(["fay"]) {
+        let _ = charge_key(&world, key, 1, refused());
+    }
+    for _ in 0..3 {
+        let _ = world.checked("bob", 1);
+    }
+    assert_eq!([world.server.counts.usage("eve")[0].used, world.server.counts.usage("fay")[0].used], [0, 1]);
+}
+
+#[test]
+fn a_resend_whose_reply_never_comes_holds_up_no_other_for_good() {
+    let world = World::over(Transport::Shards(1), "10000/day", Local);
+    let _ = [charge(&world, 10, refused()), charge(&world, 10, refused())];
+    for in_flight in 1..=2 {
+        let mut check = world.check("bob", 1);
+        world.answer(world.open() - 1, None);
+        let _ = done(&mut check);
+        assert_eq!(world.open(), in_flight);
+        world.advance(16_000);
+    }
+}
+
+#[test]
+fn a_failed_resend_loses_one_call_of_a_sum() {
+    let world = World::new("10000/day", Local);
+    world.lose_connections(5);
+    (0..100).for_each(|_| _ = charge(&world, 10, None));
+    world.server.health.answered(world.clock.now_ms(), false);
+    start_resend(&world);
+    world.answer(0, Some(Failure::Error("connection reset".into())));
+    recover(&world);
+    assert_eq!(used(&world), 990);
+}
+
+#[test]
+fn the_end_of_a_window_drops_all_its_writes_with_one_warning() {
+    let world = World::over(Transport::Shards(1), "10000/minute", Local);
+    for key in (0..1_000).map(|key| key.to_string()) {
+        let _ = charge_key(&world, &key, 2, refused());
+    }
+    world.advance(60_000);
+    let _ = [world.checked("bob", 1), world.checked("bob", 1)];
+    assert_eq!(world.limit.unsent_writes(), 0);
+    let losses: Vec<_> = world.warnings().into_iter().filter(|text| text.starts_with("may lack")).collect();
+    assert_eq!(losses, ["may lack 2000 charged and 0 refunded permits dated from 0 to 0 (Unix time in ms)"]);
+}
+
+/// Runs `ready`, and returns how many requests it has sent. The store fails the one with the number `failing`.
+fn ready(world: &World, failing: usize) -> usize {
+    let mut call = world.handle.start_ready(Some(Duration::from_secs(5)));
+    let mut sent = 0;
+    while call.poll(Waker::noop()).into_result().is_err() {
+        sent += 1;
+        world.answer(0, if sent == failing { refused() } else { None });
+    }
+    sent
+}
+
+#[test]
+fn ready_sends_the_unsent_writes_until_one_fails() {
+    let world = World::over(Transport::Shards(1), "10000/day", Local);
+    (0..50).for_each(|_| _ = charge(&world, 1, refused()));
+    assert_eq!(ready(&world, 30), 30);
+    assert!((1..50).contains(&used(&world)));
+    ready(&world, usize::MAX);
+    assert_eq!((used(&world), world.limit.unsent_writes()), (50, 0));
+}
+
+#[test]
+fn close_reports_the_unsent_writes() {
+    let world = World::new("10000/day", Local);
+    let estimate = world.checked("ada", 100);
+    let _ = charge(&world, 7, refused());
+    world.advance(5);
+    settle(&world, &estimate, 60, refused());
+    world.handle.close();
+    let text = "has not received 7 charged and 40 refunded permits dated from 0 to 5 (Unix time in ms)";
+    assert_eq!(world.warnings().last().unwrap(), text);
+}
+
+#[test]
+fn a_long_outage_drains_in_parallel_unless_checks_are_shed() {
+    for is_overloaded in [false, true] {
+        let world = World::new("10000/day", Local);
+        world.lose_connections(5);
+        for key in (0..20_000).map(|call| (call % 5_000).to_string()) {
+            let _ = charge_key(&world, &key, 1, None);
+        }
+        world.server.health.answered(world.clock.now_ms(), false);
+        start_resend(&world);
+        if is_overloaded {
+            // The store answers a backlog of checks so slowly that most miss their deadline.
+            let mut checks: Vec<_> = (0..400).map(|key| world.check(&format!("bob {key}"), 1)).collect();
+            for _ in 0..200 {
+                world.advance(20);
+                world.answer(1, None);
+                checks.retain_mut(|check| check.poll(Waker::noop()).into_result().is_err());
+            }
+            (0..200).for_each(|_| world.answer(1, None));
+        }
+        (0..20).for_each(|_| world.answer(0, None));
+        assert_eq!(world.open() == 1, is_overloaded, "{} are in flight", world.open());
+    }
+}
+
+#[test]
+fn ready_probes_the_shard_of_an_unsent_write() {
+    let world = World::over(Transport::Shards(2), "10000/day", Local);
+    for _ in 0..10 {
+        let _ = charge_key(&world, "eve", 1, refused());
+    }
+    ready(&world, usize::MAX);
+    assert_eq!(world.server.counts.usage("eve")[0].used, 10);
+}
+
+#[test]
+fn a_full_list_makes_room_when_its_writes_expire() {
+    let world = World::new("10000/minute", Local);
+    world.lose_connections(5);
+    for key in (0..100_100).map(|key| format!("{key:06}")) {
+        let _ = charge_key(&world, &key, 1, None);
+    }
+    assert_eq!(world.limit.unsent_writes(), 100_000);
+    world.advance(60_000);
+    let _ = charge(&world, 500, refused());
+    assert_eq!(world.limit.unsent_writes(), 1);
+}
