@@ -22,8 +22,8 @@ use core::task::Waker;
 
 /// How many resends can be in flight on a store's own connections. Each success allows one more. WebAssembly has no such store.
 const MAX_IN_FLIGHT: usize = if cfg!(feature = "std") { 64 } else { 1 };
-/// A new failure loses the calls in flight. An outage with up to `FEW_CALLS` therefore risks one at a time, and a longer
-/// one risks one more for each `CALLS_PER_RISK`.
+/// A new failure loses the calls that are being resent. So with a backlog of up to `FEW_CALLS`, only one is in flight.
+/// Each further `CALLS_PER_RISK` calls in the backlog allow one more.
 const FEW_CALLS: u32 = 10_000;
 const CALLS_PER_RISK: u32 = 256;
 /// How often `ready` looks at the list while others are sending it.
@@ -135,7 +135,7 @@ impl Supervisor {
         }
     }
 
-    /// Records how a resend has ended. While the store `is_shedding` checks, only one stays in flight.
+    /// Records how a resend has ended. During load shedding (`is_shedding`), only one resend stays in flight.
     pub(in crate::driver) fn end_resend(
         self: &Arc<Self>,
         number: u64,

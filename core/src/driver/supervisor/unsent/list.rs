@@ -71,7 +71,7 @@ impl List {
         }
         let is_full = self.writes.len() >= if write.is_sum() { MAX_WRITES } else { 2 * MAX_WRITES };
         if is_full {
-            // A full list gives up the shorter policies of a charge, before it gives up the longest.
+            // Treat the shorter windows as ended, so that the charge can join a sum and still count in the longest.
             horizon.now_ms = write.last_end_ms(horizon) - 1;
         }
         let index = self.count(write.key(), &|other| other.place() <= write.place());

@@ -50,19 +50,14 @@ pub(crate) struct UnsentWrites {
 impl UnsentWrites {
     #[inline]
     pub(super) fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
-    #[inline]
-    pub(super) fn len(&self) -> u64 {
-        self.len.load(Ordering::Relaxed)
+        self.len.load(Ordering::Relaxed) == 0
     }
 }
 
 impl Limit {
     /// Returns how many charges and refunds wait to be resent, or are being resent.
     pub fn unsent_writes(&self) -> u64 {
-        self.unsent.len()
+        self.unsent.len.load(Ordering::Relaxed)
     }
 
     /// Returns when the store has last confirmed a resent charge or refund, or 0.
@@ -78,8 +73,10 @@ impl Limit {
         self.unsent.background_deadline_ms.load(Ordering::Relaxed)
     }
 
-    /// Drops the charges of a key, or those of all keys, when a reset starts. Its refunds are needed until the reset is
-    /// `confirmed`, with the number of its request. That drops the writes of earlier requests, and leaves later ones.
+    /// Drops the unsent writes of a key, or of all keys, because of a reset.
+    ///
+    /// When the reset starts, `confirmed` is `None`. Only charges are dropped, because the refunds are needed if it fails.
+    /// Once it has succeeded, `confirmed` is its request number, and all earlier writes are dropped.
     pub(in crate::driver) fn forget_unsent(&self, key: Option<KeyRef<'_>>, confirmed: Option<u64>) {
         if self.unsent.is_empty() {
             return;
@@ -113,8 +110,9 @@ impl Limit {
         !self.unsent.is_empty()
     }
 
-    /// A time `at_ms` replaces the clocks of both the process and the store. This reads no clock of the user's, so a
-    /// thread of the store may call it.
+    /// Returns the store's current time with the policies, which together decide whether a write has expired.
+    ///
+    /// `at_ms` replaces the clocks of both the process and the store. No user's clock is read, so a store's thread may call it.
     fn horizon(&self, at_ms: Option<u64>) -> Horizon<'_> {
         let shift_ms = if at_ms.is_some() { 0 } else { self.deny_cache.clock_shift_ms() };
         let now_ms = at_ms.unwrap_or_else(|| self.clock.now_ms()).saturating_add_signed(shift_ms);
@@ -143,9 +141,10 @@ impl Supervisor {
         (0..self.policies().len()).any(is_counted).then_some(now)
     }
 
-    /// Keeps a charge or a refund that the store certainly lacks, less what the caller of a `degraded` charge has withdrawn.
+    /// Queues a charge or a refund that the store has certainly not executed.
     ///
-    /// It `is_late_grant` if its caller has left before its request has ended.
+    /// `degraded` is the decision that the caller of a charge has received. `is_late_grant` is true if that caller returned
+    /// before the request ended. It may have refunded or settled the charge since, and then only the rest is queued.
     #[cold]
     pub(in crate::driver) fn keep_unsent(
         self: &Arc<Self>,

@@ -18,8 +18,9 @@ use alloc::sync::Arc;
 impl Write {
     /// Removes a receipt, and returns whether it was there.
     fn take_receipt(&mut self, receipt: Receipt) -> bool {
-        let index = self.receipts.iter().rposition(|own| *own == receipt);
-        index.map(|index| self.receipts.swap_remove(index)).is_some()
+        let Some(index) = self.receipts.iter().rposition(|own| *own == receipt) else { return false };
+        self.receipts.swap_remove(index);
+        true
     }
 }
 
