@@ -32,32 +32,29 @@ def in_camel_case(name: str) -> str:
     return re.sub(r"_(\w)", lambda match: match[1].upper(), name)
 
 
-def words_in(*patterns: str) -> set[str]:
-    files = [file for pattern in patterns for file in ROOT.glob(pattern)]
-    return {word for file in files for word in re.findall(r"\w+", file.read_text("utf-8"))}
-
-
 class OptionLists(unittest.TestCase):
-    def check(self, language: str, options: set[str], common: set[str], *sources: str) -> None:
+    def check(self, language: str, options: set[str], common: set[str], others: set[str]) -> None:
+        """`others` are the names that the page may show although the language has no such option."""
         names = documented(language)
         self.assertGreater(len(common), 5)
         self.assertEqual(common - options, set(), "the language lacks these common options")
         self.assertEqual(options - common - names, set(), "the page lacks these options")
-        # The section also names types, and the common options that it replaces.
-        self.assertEqual(names - common_options() - words_in(*sources), set(), "the sources lack these names")
+        self.assertEqual(names - options - others, set(), "the language does not declare these options")
 
     def test_rust(self) -> None:
         methods = found("bindings/tower/src/layer.rs", r"pub fn (\w+)\(\s*(?:mut )?self\b")
         fields = found("core/src/http/terms.rs", r"pub (\w+):", r"pub struct TermsOptions \{(.*?)\n\}")
-        common = common_options("key")
-        self.check("rust", methods | fields, common, "bindings/tower/src/**/*.rs", "core/src/http/*.rs")
+        structs = found("core/src/http/terms.rs", r"^pub struct (\w+)")
+        self.check("rust", methods | fields, common_options("key"), structs)
 
     def test_go(self) -> None:
         fields = found("bindings/go/web/limit.go", r"^\t([A-Z]\w*) ", r"type Options struct \{(.*?)\n\}")
-        common = {name.title().replace("_", "") for name in common_options("on_missing_key", "roll_back", "enabled")}
-        self.check("go", fields, common, "bindings/go/**/*.go")
+        replaced = {"on_missing_key", "roll_back", "enabled"}
+        common = {name.title().replace("_", "") for name in common_options(*replaced)}
+        self.check("go", fields, common, replaced)
 
     def test_java(self) -> None:
         methods = found("bindings/java/src/main/java/ratelimit/web/FilterBuilder.java", r"public FilterBuilder (\w+)\(")
-        common = {in_camel_case(name) for name in common_options("on_missing_key")}
-        self.check("java", methods, common, "bindings/java/src/main/**/*.java")
+        replaced = {"on_missing_key"}
+        common = {in_camel_case(name) for name in common_options(*replaced)}
+        self.check("java", methods, common, replaced)
