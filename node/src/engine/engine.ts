@@ -33,6 +33,7 @@ export interface Native {
   leave(membership: object, deadlineMs: number): number;
   leaveAll(deadlineMs: number): number;
   clusterStatus(limiter: number): ClusterStatus | null;
+  capsKeys(limiter: number): boolean;
   share(limiter: number): number;
   openShared(handle: number): number;
   expectSeveralPolicies(name: string): void;

@@ -6,7 +6,7 @@ import { trustingRoots } from "./roots.js";
 
 declare const process: { readonly platform: string };
 
-type WithEngine = "inFile" | "inCluster" | "leave" | "leaveAll" | "clusterStatus" | "share" | "openShared";
+type WithEngine = "inFile" | "inCluster" | "leave" | "leaveAll" | "clusterStatus" | "capsKeys" | "share" | "openShared";
 
 /** What `bindings/node` exports. */
 export type Addon = {
@@ -49,6 +49,7 @@ export function useAddon(addon: Addon): void {
     leave: guard(addon.leave.bind(addon, engine)),
     leaveAll: guard(addon.leaveAll.bind(addon, engine)),
     clusterStatus: guard((limiter: number) => addon.clusterStatus(engine, limiter)),
+    capsKeys: guard(addon.capsKeys.bind(addon, engine)),
     share: guard(addon.share.bind(addon, engine)),
     openShared: guard(addon.openShared.bind(addon, engine)),
     join: guard(addon.join),
