@@ -141,6 +141,47 @@ for (const [name, serve] of Object.entries(WITH_LATE_CORS)) {
   });
 }
 
+/** Each returns a server whose outer code sets the header `outer` before the limit, and whose handler sets `inner`. */
+const IN_TWO_PLACES = {
+  Express(outer, inner) {
+    const app = express().use((_, response, next) => response.set(outer, "*") && next(), onExpress(TWO, { key }));
+    return createServer(app.use((_, response) => response.set(inner, "*").send("hello")));
+  },
+  async Fastify(outer, inner) {
+    const app = Fastify().addHook("onRequest", async (_, reply) => void reply.header(outer, "*"));
+    await app.register(onFastify, { limit: TWO, key });
+    await app.all("/", (_, reply) => reply.header(inner, "*").send("hello")).ready();
+    return app.server;
+  },
+  Koa(outer, inner) {
+    const app = new Koa().use((context, next) => context.set(outer, "*") ?? next()).use(onKoa(TWO, { key }));
+    app.use((context) => {
+      context.set(inner, "*");
+      context.body = "hello";
+    });
+    return createServer(app.callback());
+  },
+  Hono(outer, inner) {
+    const app = new Hono().use((context, next) => context.header(outer, "*") ?? next(), onHono(TWO, { key }));
+    return createServer(getRequestListener(app.all((context) => context.text("hello", 200, { [inner]: "*" })).fetch));
+  },
+};
+
+for (const [name, serve] of Object.entries(IN_TWO_PLACES)) {
+  test(`${name}: a preflight is refunded for the CORS header that outer code has not set`, async (context) => {
+    const [methods, headers] = ["access-control-allow-methods", "access-control-allow-headers"];
+    for (const [outer, inner, third] of [
+      [headers, methods, "hello"],
+      [methods, headers, "hello"],
+      [headers, headers, ""],
+      [methods, "x-other", ""],
+    ]) {
+      const { ask } = await served(context, await serve(outer, inner));
+      for (const body of ["hello", "hello", third]) assert.equal((await ask("/", preflight())).body, body, inner);
+    }
+  });
+}
+
 test("Fastify: a standard Response with CORS headers refunds a preflight", async (context) => {
   const app = await Fastify().register(onFastify, { limit: TWO, key });
   await app
