@@ -35,6 +35,25 @@ def cases():
     yield from styles()
     yield from nested()
     yield from without_store()
+    yield from permits_left()
+
+
+def permits_left():
+    def too_costly(name, why, decision, policies=HUNDRED, **more):
+        return case(name, why, [limit(policies, decision, fields="off")], ["429", "retry-after: 31"], **more)
+
+    some_left = {**denied(30_001), "remaining": 3, "cost": 5}
+    why = "A policy with permits left is not used up. The text has no numbers, because `off` hides them."
+    yield too_costly("left-off", why, some_left)
+    yield too_costly("left-text", why, some_left, accept=["text/plain"])
+    why = "In a stack, the fewest permits left are a lower bound for the policy that has denied."
+    yield too_costly("left-stack", why, {**some_left, "policy": 1}, [fixed(5, 1_000), HUNDRED])
+    why = "The local fallback knows what its own counter has left."
+    yield too_costly("left-local", why, {**some_left, "degraded": True})
+    why = "Without a permit left, the policy is used up whatever the cost."
+    yield too_costly("left-none", why, {**some_left, "remaining": 0})
+    why = "A wait that timed out behind other callers can have enough left, so its cost is not the cause."
+    yield too_costly("left-enough", why, {**some_left, "remaining": 5})
 
 
 def without_store():
