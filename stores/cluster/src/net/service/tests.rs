@@ -28,7 +28,7 @@ const GIVE_UP: Duration = Duration::from_secs(60);
 const STEP_MS: u64 = 100;
 /// All that a process of the first release sent to its leader. Its introduction names no feature.
 const FIRST_RELEASE: &[u8] = include_bytes!("../../../tests/fixtures/protocol-1-connection.bin");
-const TOO_OLD: &str = "it is too old to join (an early build of 0.1.0); stop or upgrade it";
+const TOO_OLD: &str = "it is too old to join; stop or upgrade it";
 
 /// A lookup in flight. It fails when it is dropped.
 struct Lookup {
