@@ -43,7 +43,7 @@ pub(crate) unsafe fn client_options(pointer: *const ratelimit_http_client_option
     }
     // SAFETY: the caller promises options of the size that they say, and what they point at.
     let (given, networks, field) = unsafe {
-        let given = memory::read_sized(pointer, ["options", "options.size"], "ratelimit_http_client_options", &[])?;
+        let given = memory::read_sized(pointer, ["options", "options.size"], "ratelimit_http_client_options")?;
         let fields = ["options.trusted_networks", "options.trusted_network_count"];
         let networks = parts(given.trusted_networks, given.trusted_network_count, fields)?;
         let fields = ["options.forwarding_field", "options.forwarding_field_length"];

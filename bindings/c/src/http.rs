@@ -311,7 +311,7 @@ unsafe fn read(pointer: *const ratelimit_http_limit) -> Result<(Terms, Decision)
 pub(crate) unsafe fn read_attached(pointer: *const ratelimit_http_limit) -> Result<(Terms, Option<Decision>), Failure> {
     // SAFETY: the caller promises a limit of the size that it says, so many policies and names, and a decision.
     let (limit, policies, names, decision) = unsafe {
-        let limit = memory::read_sized(pointer, ["limit", "limit.size"], "ratelimit_http_limit", &[])?;
+        let limit = memory::read_sized(pointer, ["limit", "limit.size"], "ratelimit_http_limit")?;
         let policies = policies(limit.policies, limit.policy_count, ["limit.policies", "limit.policy_count"])?;
         let names = parts(limit.names, limit.name_count, ["limit.names", "limit.name_count"])?;
         let decision = match limit.decision.is_null() {

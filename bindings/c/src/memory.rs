@@ -1,7 +1,6 @@
 //! Access to the caller's memory: input is copied, results are written at the end of a call.
 
 use crate::failure::Failure;
-use core::mem::MaybeUninit;
 use core::ptr::NonNull;
 use core::slice;
 
@@ -21,9 +20,9 @@ pub(crate) unsafe fn read<T: Copy>(pointer: *const T, field: &'static str) -> Re
     Ok(unsafe { pointer.read_unaligned() })
 }
 
-/// Copies a struct that begins with its own size. When you append a field, list the previous size in `earlier`, so
-/// that compiled programs keep working: the fields that they lack become 0 or NULL. With any other size this is an
-/// error and nothing else is read. `of` is the struct's name; `field` and `size_field` are the names for errors.
+/// Copies a struct that begins with its own size. With any other size this is an error and nothing else is read, so a
+/// struct that gains a field must still accept its previous size, or compiled programs stop working. `of` is the
+/// struct's name; `field` and `size_field` are the names for errors.
 ///
 /// # Safety
 /// A pointer that is not NULL points to as many bytes as the first number there says.
@@ -31,21 +30,15 @@ pub(crate) unsafe fn read_sized<T: Copy>(
     pointer: *const T,
     [field, size_field]: [&'static str; 2],
     of: &'static str,
-    earlier: &[usize],
 ) -> Result<T, Failure> {
     let known = size_of::<T>();
     // SAFETY: the struct begins with its size in every version of the header.
     let size = unsafe { read(pointer.cast::<usize>(), field) }?;
-    if size != known && !earlier.contains(&size) {
+    if size != known {
         return Err(Failure::Size { field: size_field, of, size, known });
     }
-    let mut whole = MaybeUninit::<T>::zeroed();
-    // SAFETY: the caller promises so many bytes, and no header has had a larger struct. All types here consist of
-    // numbers and pointers, so any bytes are valid.
-    unsafe {
-        whole.as_mut_ptr().cast::<u8>().copy_from_nonoverlapping(pointer.cast(), size);
-        Ok(whole.assume_init())
-    }
+    // SAFETY: the caller promises so many bytes, which are a whole `T`.
+    unsafe { read(pointer, field) }
 }
 
 /// Borrows a UTF-8 string that contains no NUL. A trailing NUL usually means an off-by-one length.
