@@ -106,7 +106,7 @@ func NewFromPolicies(policies []Policy, options ...Option) (*Limiter, error) {
 	}
 	runtime.SetFinalizer(owner, (*handle).free)
 	limiter := &Limiter{clock: set.clock, policies: append([]Policy(nil), policies...)}
-	limiter.traits = traitsOf(&set)
+	limiter.traits = traitsOf(&set, made.limiter)
 	limiter.open.Store(owner)
 	return limiter, nil
 }

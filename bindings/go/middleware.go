@@ -8,7 +8,6 @@ import (
 	"ratelimit/internal"
 	"runtime"
 	"runtime/cgo"
-	"strings"
 )
 
 // traits are what a limiter's options imply. Its views have the same.
@@ -19,22 +18,24 @@ type traits struct {
 	hasLockout  bool
 }
 
-func traitsOf(set *settings) traits {
-	scheme, _, _ := strings.Cut(strings.ToLower(strings.TrimSpace(set.storeURL)), "://")
+func traitsOf(set *settings, limiter C.go_limiter) traits {
 	return traits{
 		mayBeRemote: set.storeURL != "",
-		capsKeys:    scheme == "" || scheme == "memory" || scheme == "file" || scheme == "cluster",
+		capsKeys:    bool(C.go_caps_keys(limiter)),
 		hasLockout:  set.hasLockout,
 	}
 }
 
 func init() {
-	internal.CapsKeys = func(limiter any) bool { return limiter.(*Limiter).capsKeys }
 	internal.HasLockout = func(limiter any) bool { return limiter.(*Limiter).hasLockout }
 	internal.CheckWithoutLockout = func(key any, cost uint64) (any, error) {
 		return key.(Key).consume(context.Background(), cost, 0, false)
 	}
 }
+
+// CapsKeys returns whether [MaxIdentities] applies to the limiter's store, as it does in memory, in a file store and in
+// a cluster.
+func (l *Limiter) CapsKeys() bool { return l.capsKeys }
 
 // RefundContext releases the permits of an allowed decision, as [Key.Refund] does. A round trip to the store blocks only
 // the goroutine, not an OS thread. If the context is done first, it returns the context's error, and the refund goes on.

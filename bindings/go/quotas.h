@@ -58,6 +58,11 @@ static inline bool go_shares_counters(go_limiter limiter, go_limiter other) {
   return ratelimit_shares_counters(POINTER(limiter), POINTER(other), &are_shared) == RATELIMIT_OK && are_shared;
 }
 
+static inline bool go_caps_keys(go_limiter limiter) {
+  bool has_cap = false;
+  return ratelimit_caps_keys(POINTER(limiter), &has_cap) == RATELIMIT_OK && has_cap;
+}
+
 typedef struct {
   go_error *error;
   size_t count;

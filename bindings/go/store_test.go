@@ -115,6 +115,21 @@ func TestLimitersWithTheSameAddressShareOneLimit(t *testing.T) {
 	}
 }
 
+func TestOnlyServersHaveNoCapOnTheirKeys(t *testing.T) {
+	expect(t, MustNew("1/day").CapsKeys(), true)
+	unused := freeAddress(t)
+	redis, socket, postgres := "redis://"+unused, "unix://"+t.TempDir()+"/missing", "postgres://ada@"+unused+"/db"
+	for _, store := range append(eachStore(t, redis), socket, postgres) {
+		hasCap := store != redis && store != socket && store != postgres
+		limiter := MustNew("1/day", Set("store", store), Set("name", "capped"), OnWarning(func(string) {}))
+		view := must(limiter.WithLimits("2/day"))
+		if limiter.CapsKeys() != hasCap || view.CapsKeys() != hasCap {
+			t.Errorf("CapsKeys must be %v for %s", hasCap, store)
+		}
+		limiter.Close()
+	}
+}
+
 func TestLimitersShareOneLimitInPostgreSQL(t *testing.T) {
 	url := os.Getenv("RATELIMIT_TEST_POSTGRES")
 	if url == "" {

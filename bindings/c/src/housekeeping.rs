@@ -85,6 +85,26 @@ pub unsafe extern "C" fn ratelimit_len(limiter: *const ratelimit_limiter, len: *
     })
 }
 
+/// Finds out whether the limiter's store has a cap on its keys, as memory, a file store and a cluster do. Middleware
+/// uses it to decide whether an idle key is worth a reset. It does not query the store.
+///
+/// - `has_cap`: receives the result.
+///
+/// Fails with RATELIMIT_NULL_POINTER, RATELIMIT_FREED, RATELIMIT_NOT_A_LIMITER.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_caps_keys(
+    limiter: *const ratelimit_limiter,
+    has_cap: *mut bool,
+) -> ratelimit_status {
+    guarded(|| {
+        // SAFETY: the header requires a limiter and memory for a bool.
+        let (limiter, out) = unsafe { (live(limiter)?, OutPtr::new(has_cap, "has_cap")?) };
+        out.put(limiter.handle.caps_keys());
+        Ok(())
+    })
+}
+
 /// Returns how many decisions of each kind the limiter has made in this process.
 ///
 /// - `stats`: receives the counts.

@@ -3,8 +3,6 @@ package internal
 
 // Package ratelimit sets these functions. Each "any" is one of its types, which this package cannot import.
 var (
-	// CapsKeys returns whether MaxIdentities applies to a limiter's store, as in memory, in a file and in a cluster.
-	CapsKeys func(limiter any) bool
 	// HasLockout returns whether a denied check blocks its key.
 	HasLockout func(limiter any) bool
 	// CheckWithoutLockout checks a Key and returns its Decision. A denial starts no lockout.

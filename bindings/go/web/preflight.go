@@ -90,7 +90,7 @@ func (l *Limit) peek(key ratelimit.Key) (ratelimit.Decision, error) {
 // forgetIfIdle frees the place of a refunded preflight's key, which would otherwise count against the store's cap until
 // the next sweep.
 func (c *charge) forgetIfIdle() {
-	if !internal.CapsKeys(c.limiter) {
+	if !c.limiter.CapsKeys() {
 		return
 	}
 	c.limit.threads <- struct{}{}

@@ -19,6 +19,7 @@ static ratelimit_status (*const leave)(ratelimit_cluster *, uint64_t, bool *) = 
 static ratelimit_status (*const free_cluster)(ratelimit_cluster *) = ratelimit_cluster_free;
 RETURNS_STATUS(ratelimit_open, const char *, size_t, const char *, size_t, const char *, size_t, ratelimit_limiter **);
 RETURNS_STATUS(ratelimit_shares_counters, ratelimit_limiter *, ratelimit_limiter *, bool *);
+RETURNS_STATUS(ratelimit_caps_keys, const ratelimit_limiter *, bool *);
 RETURNS_STATUS(ratelimit_refund_or_start, LIMITER_AND_KEY, const ratelimit_decision *, ratelimit_consume_fn, void *,
                uint64_t *);
 RETURNS_STATUS(ratelimit_undo_or_start, LIMITER_AND_KEY, const ratelimit_decision *, ratelimit_consume_fn, void *,
@@ -130,6 +131,8 @@ static int opens_by_url(void) {
   CHECK(decision.remaining == 4);
   bool are_shared = false;
   CHECK(ratelimit_shares_counters(limiter, limiter, &are_shared) == RATELIMIT_OK && are_shared);
+  bool has_cap = false;
+  CHECK(ratelimit_caps_keys(limiter, &has_cap) == RATELIMIT_OK && has_cap);
   uint64_t ticket = 1;
   CHECK(ratelimit_refund_or_start(limiter, &ada, &decision, done, NULL, &ticket) == RATELIMIT_OK && ticket == 0);
   CHECK(ratelimit_undo_or_start(limiter, &ada, &decision, done, NULL, &ticket) == RATELIMIT_OK && ticket == 0);

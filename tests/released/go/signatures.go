@@ -68,6 +68,7 @@ var _ interface {
 var _ interface {
 	Allow(key string) bool
 	Block(string, time.Duration) (rl.Decision, error)
+	CapsKeys() bool
 	Charge(string, uint64) (rl.Decision, error)
 	Check(key string) rl.Decision
 	CheckContext(context.Context, string, uint64) (rl.Decision, error)

@@ -49,6 +49,8 @@ fn each_pointer_that_is_null_is_named() {
             ("limiter", Box::new(|| ratelimit_sweep(null_mut(), 0, number))),
             ("limiter", Box::new(|| ratelimit_len(null(), number))),
             ("len", Box::new(|| ratelimit_len(limiter, null_mut()))),
+            ("limiter", Box::new(|| ratelimit_caps_keys(null(), nowhere()))),
+            ("has_cap", Box::new(|| ratelimit_caps_keys(limiter, null_mut()))),
             ("limiter", Box::new(|| ratelimit_stats(null(), nowhere()))),
             ("stats", Box::new(|| ratelimit_stats(limiter, null_mut()))),
             ("limiter", Box::new(|| ratelimit_clear(null_mut()))),

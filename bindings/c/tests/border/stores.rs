@@ -218,6 +218,27 @@ fn limiters_of_a_cluster_share_their_counts() {
     limiters.into_iter().for_each(free);
 }
 
+/// Frees the limiter afterwards.
+fn caps_keys(limiter: *mut ratelimit_limiter) -> bool {
+    let mut has_cap = false;
+    // SAFETY: each pointer is to what it says.
+    assert_eq!(unsafe { ratelimit_caps_keys(limiter, &mut has_cap) }, RATELIMIT_OK);
+    free(limiter);
+    has_cap
+}
+
+#[test]
+fn memory_and_a_cluster_cap_their_keys_and_a_server_or_a_function_does_not() {
+    let (counts, (_socket, redis)) = (Counts::default(), silent_server());
+    let in_store = |store| caps_keys(open(&with_store("capped", store, &counts)).2);
+    assert!(caps_keys(limiter("1/day")) && in_store(Some("memory://")));
+    assert!(!in_store(Some(redis)) && !in_store(None));
+    let cluster = join("127.0.0.1:0", &[]).expect("the port is free");
+    assert!(caps_keys(open(&ratelimit_config { increment: None, cluster, ..with_store("capped", None, &counts) }).2));
+    // SAFETY: it is a cluster.
+    assert_eq!(unsafe { ratelimit_cluster_free(cluster) }, RATELIMIT_OK);
+}
+
 #[test]
 fn a_cluster_beyond_this_machine_needs_a_secret() {
     let (status, says) = join("0.0.0.0:0", &[]).expect_err("everybody could join");

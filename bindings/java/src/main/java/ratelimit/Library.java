@@ -133,6 +133,8 @@ final class Library {
 
     static native int ratelimit_len(long limiter, long length);
 
+    static native int ratelimit_caps_keys(long limiter, long hasCap);
+
     static native int ratelimit_stats(long limiter, long stats);
 
     static native int ratelimit_degraded_stats(long limiter, long busy, long failed);

@@ -51,10 +51,10 @@ public final class Limiter implements AutoCloseable {
     Limiter(LimiterBuilder settings) {
         policies = settings.policies;
         clock = settings.clock;
-        capsKeys = settings.capsKeys();
         hasLockout = settings.hasLockout;
         original = this;
         open = NativeLimiter.of(settings);
+        capsKeys = open.capsKeys();
     }
 
     private Limiter(Limiter original, List<Policy> policies) {
@@ -81,11 +81,7 @@ public final class Limiter implements AutoCloseable {
         return policies;
     }
 
-    /**
-     * Returns whether {@link LimiterBuilder#maxIdentities} applies, as it does in memory, a file and a cluster.
-     *
-     * @hidden public only for the package {@code ratelimit.web}
-     */
+    /** Returns whether {@link LimiterBuilder#maxIdentities} applies, as in memory, a file store and a cluster. */
     public boolean capsKeys() {
         return capsKeys;
     }

@@ -115,6 +115,14 @@ final class NativeLimiter {
         return scratch.getByte(0) != 0;
     }
 
+    boolean capsKeys() {
+        Scratch scratch = Scratch.begin();
+        int status = Library.ratelimit_caps_keys(address, scratch.result(1));
+        Reference.reachabilityFence(this);
+        RateLimitException.check(status);
+        return scratch.getByte(0) != 0;
+    }
+
     long settle(Key key, Decision decision, long cost, long nowMs) {
         if (wouldPin()) {
             return BlockingCalls.run(() -> settle(key, decision, cost, nowMs));

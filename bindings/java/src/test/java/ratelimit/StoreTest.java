@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.logging.Logger;
@@ -71,6 +72,25 @@ class StoreTest {
             assertEquals(1, second.refund("ada", taken));
             assertTrue(first.allow("ada"), store);
         }
+    }
+
+    @Test
+    void onlyServersHaveNoCapOnTheirKeys(@TempDir Path folder) throws Exception {
+        assertTrue(daily().build().capsKeys());
+        String unused = "127.0.0.1:" + Ports.free();
+        Map<String, Boolean> hasCap = Map.of(
+                "memory://", true,
+                folder.toUri().toString(), true,
+                "cluster://?name=capped&listen=127.0.0.1:0", true,
+                "unix://" + folder.resolve("missing"), false,
+                "redis://" + unused, false,
+                "postgres://ada@" + unused + "/db", false);
+        hasCap.forEach((store, expected) -> {
+            try (Limiter limiter = daily().store(store, "capped").onWarning(warning -> {}).build()) {
+                assertEquals(expected, limiter.capsKeys(), store);
+                assertEquals(expected, limiter.withLimits("sliding 2/day").capsKeys(), store);
+            }
+        });
     }
 
     @Test
