@@ -18,8 +18,10 @@ type charge struct {
 	isRefunded bool
 	// isPreflight is whether the key is that of the client's preflights.
 	isPreflight bool
-	// awaitsCORS is true for a preflight that outer code had not answered, and isAnswered once inner code has.
-	awaitsCORS, isAnswered bool
+	// awaitedCORS are the headers that outer code had not set for a preflight, and isAnswered is true once inner code
+	// has set one.
+	awaitedCORS corsHeaders
+	isAnswered  bool
 }
 
 // rollBack releases the permits because an inner limit denied the request, and shows them as remaining.

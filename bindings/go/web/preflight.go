@@ -25,8 +25,8 @@ func (l *Limit) decidePreflight(w http.ResponseWriter, r *http.Request, e *excha
 		e.add(l, nil)
 		return true
 	}
-	// Headers that are set already come from outer middleware, and do not show who has answered.
-	decided.awaitsCORS = !hasCORSAnswer(w.Header())
+	// A header that is set already comes from outer middleware, and does not show who has answered.
+	decided.awaitedCORS = (allowMethods | allowHeaders) &^ corsHeadersOf(w.Header())
 	e.add(l, decided)
 	if decided.decision.Allowed() {
 		return true
@@ -107,9 +107,23 @@ func (c *charge) forgetIfIdle() {
 	c.key.Reset()
 }
 
-// hasCORSAnswer returns whether a response has one of the headers that a browser needs to go on after a preflight.
-func hasCORSAnswer(header http.Header) bool {
-	return len(header["Access-Control-Allow-Methods"]) > 0 || len(header["Access-Control-Allow-Headers"]) > 0
+// corsHeaders is a set of the headers that answer a preflight. A browser needs one of them to go on.
+type corsHeaders uint8
+
+const (
+	allowMethods corsHeaders = 1 << iota
+	allowHeaders
+)
+
+func corsHeadersOf(header http.Header) corsHeaders {
+	var found corsHeaders
+	if len(header["Access-Control-Allow-Methods"]) > 0 {
+		found |= allowMethods
+	}
+	if len(header["Access-Control-Allow-Headers"]) > 0 {
+		found |= allowHeaders
+	}
+	return found
 }
 
 // isPreflight returns whether an OPTIONS request is a preflight as browsers send it: without a body or credentials.

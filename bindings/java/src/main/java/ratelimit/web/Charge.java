@@ -1,5 +1,6 @@
 package ratelimit.web;
 
+import java.util.List;
 import ratelimit.Decision;
 import ratelimit.Key;
 import ratelimit.Limiter;
@@ -28,8 +29,8 @@ final class Charge {
     int innerStatus;
     /** Whether the key is that of the client's preflights. */
     boolean isPreflight;
-    /** Whether this is a preflight that outer code had not answered as CORS. */
-    boolean awaitsCors;
+    /** The headers by which inner code can answer a preflight: those that outer code had not set. Else null. */
+    List<String> awaitedCors;
 
     Charge(RateLimitFilter filter, Limiter view, Key key, Decision decision) {
         this.filter = filter;

@@ -18,6 +18,9 @@ import ratelimit.RateLimitException;
  */
 final class Preflight {
     private static final byte[] FIRST_PART = "preflight".getBytes(StandardCharsets.UTF_8);
+    /** A browser needs one of these headers to go on after a preflight. */
+    private static final List<String> CORS_ANSWERS =
+            List.of("Access-Control-Allow-Methods", "Access-Control-Allow-Headers");
 
     private Preflight() {}
 
@@ -35,8 +38,8 @@ final class Preflight {
             exchange.add(filter);
             return true;
         }
-        // Headers that are set already come from an outer filter, and do not show who has answered.
-        charge.awaitsCors = !hasCorsAnswer(response);
+        // A header that is set already comes from an outer filter, and does not show who has answered.
+        charge.awaitedCors = CORS_ANSWERS.stream().filter(name -> !response.containsHeader(name)).toList();
         exchange.add(charge);
         if (charge.isAllowed()) {
             return true;
@@ -95,15 +98,9 @@ final class Preflight {
 
     /** Returns whether code inside the limit has answered the request of this charge as a preflight. */
     static boolean isAnswered(Charge charge, HttpServletResponse response) {
-        return charge.awaitsCors
+        return charge.awaitedCors != null
                 && Math.max(charge.innerStatus, response.getStatus()) < HttpServletResponse.SC_MULTIPLE_CHOICES
-                && hasCorsAnswer(response);
-    }
-
-    /** Returns whether a response has one of the headers that a browser needs to go on after a preflight. */
-    private static boolean hasCorsAnswer(HttpServletResponse response) {
-        return response.containsHeader("Access-Control-Allow-Methods")
-                || response.containsHeader("Access-Control-Allow-Headers");
+                && charge.awaitedCors.stream().anyMatch(response::containsHeader);
     }
 
     /** Frees the place of a refunded preflight's key, which would otherwise count against the cap until a sweep. */
