@@ -135,3 +135,19 @@ test("a blocked client and one that has used up its limit get their own texts, a
   assert.match(await detailFor("ada"), /is used up/);
   assert.match(await detailFor("bob"), /is blocked/);
 });
+
+test("two denials with the same permits left get their own texts, if only one of them costs more than that", async () => {
+  // A limiter of the application may deny for reasons of its own.
+  const limiter = new Limiter("5/minute", { clock: () => 0 });
+  limiter.check("ada", 3);
+  const denial = limiter.check("ada", 3);
+  const own = { policies: limiter.policies, check: (_, cost) => ({ ...denial, cost }), refund: () => 0 };
+  const handler = onFetch(own, { key, cost: ({ url }) => Number(url.at(-1)) })(assert.fail);
+  for (const [cost, detail] of [
+    [3, /^The request costs more than policy "default" has left/],
+    [2, /^Policy "default" is used up/],
+    [4, /^The request costs more/],
+  ]) {
+    assert.match((await (await handler(new Request(`http://site/${cost}`))).json()).detail, detail);
+  }
+});
