@@ -78,7 +78,7 @@ function refundsDenials({ refunds, successTest }) {
 }
 
 function translated(old, { count = 5, window = "minute", ...limit }) {
-  const options = { ...old, keyGenerator: withFallback(old.keyGenerator), countPreflight: true };
+  const options = { ...old, countPreflight: true };
   if (!refundsDenials(limit)) options.rollBack = false;
   if (old.requestWasSuccessful === SUCCESS_TESTS.flag) {
     options.requestWasSuccessful = (request, response) => Boolean(old.requestWasSuccessful(request, response));
@@ -133,7 +133,8 @@ export function start(description, isOurs, trace) {
     if (own && resets) {
       const key = KEYS[limit.key] ?? ((request) => request.ip);
       chain.push(async (request, _response, next) => {
-        if (request.headers.outcome === "200") await own.resetKey(await (isOurs ? withFallback(key) : key)(request));
+        if (request.headers.outcome === "200")
+          await own.resetKey(await (isOurs ? withFallback(key, "") : key)(request));
         next();
       });
     }

@@ -68,9 +68,9 @@ export const COUNTS = {
 };
 
 /** The guide's form of a key function that may return nothing. */
-export function withFallback(key) {
+export function withFallback(key, fallback = "none") {
   if (key !== KEYS.optional && key !== KEYS.user) return key;
-  return (request) => key(request) ?? "none";
+  return (request) => key(request) ?? fallback;
 }
 
 /** Sets `request.user` if the password is right. Returns whether the request may go on, if only as a guest. */

@@ -11,7 +11,6 @@ export const P_QUEUE = sectionFor("p-throttle or p-queue");
 export const LIMITER = sectionFor("limiter");
 export const UPSTASH = sectionFor("Upstash");
 export const STORE_FAILURES = readManual("docs/guides/migrating.md", "When the store fails");
-export const MISSING_KEYS = readManual("docs/guides/migrating.md", "Requests without a key");
 
 /** Runs statements, which can use these names and the functions that the rows mention. */
 export function execute(code, names = {}) {

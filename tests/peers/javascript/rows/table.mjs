@@ -29,7 +29,6 @@ import {
   execute,
   FLEXIBLE,
   LIMITER,
-  MISSING_KEYS,
   oursIn,
   P_QUEUE,
   rowOf,
@@ -284,11 +283,7 @@ export const ROWS = {
       calls: allowedOf(30),
       peer: () =>
         honoWith(rateLimiter({ limit: 3, windowMs: MINUTE_MS, keyGenerator: (context) => context.get("user") })),
-      port() {
-        const [fallback] = rowOf(MISSING_KEYS, "hono-rate-limiter").ours;
-        const keyGenerator = (context) => evaluate(`context.get("user") ${fallback}`, { context });
-        return honoWith(rateLimit({ limit: "sliding 3/minute", keyGenerator }));
-      },
+      port: () => honoWith(rateLimit({ limit: "sliding 3/minute", keyGenerator: (context) => context.get("user") })),
       both: 3,
     },
   ],
