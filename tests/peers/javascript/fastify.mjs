@@ -66,7 +66,7 @@ function translated({ allowList, errorResponseBuilder, ...kept }) {
 
 function translatedPlugin(old, { errorHandler }) {
   const options = { ...translated(old), countPreflight: true, rollBack: false };
-  if (old.max === undefined && old.timeWindow === undefined) options.max = 1000;
+  if ((old.max ?? old.timeWindow ?? old.global) === undefined) options.max = 1000;
   if (errorHandler) options.onDenied ??= tooMany;
   return options;
 }
