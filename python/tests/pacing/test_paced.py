@@ -193,10 +193,11 @@ def test_a_full_pool_and_retries_of_an_inner_transport_warn(
             with pytest.raises(library.PoolTimeout):
                 client.get(api.url, timeout=library.Timeout(None, pool=0))
     PacedTransport(limiter, timeout=0, transport=library.HTTPTransport(retries=2))
-    for options in ({}, {"max_retries": 3}, {"pool_block": True}):
+    own_retry = type("OwnRetry", (requests.adapters.Retry,), {})
+    for options in ({}, {"max_retries": 3}, {"max_retries": own_retry(4)}, {"pool_block": True}):
         PacedAdapter(limiter, timeout=0, adapter=requests.adapters.HTTPAdapter(**options))
     found = re.findall(r"unpaced: \w+ has (\S+),", caplog.text)
-    assert found == ["max_connections=1", "retries=2", "max_retries=3", "pool_block=True"]
+    assert found == ["max_connections=1", "retries=2", "max_retries=4", "pool_block=True"]
 
 
 def test_a_batch_takes_no_permit_until_its_tasks_have_prepared_their_requests() -> None:

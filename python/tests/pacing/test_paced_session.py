@@ -8,7 +8,7 @@ from typing import Any
 import manual
 import pytest
 from paced_api import Api, serve
-from requests import Session
+from requests import Session, exceptions
 from requests.adapters import HTTPAdapter
 from urllib3 import Retry
 
@@ -57,15 +57,52 @@ def test_an_earlier_adapter_for_a_longer_prefix_replaces_the_paced_one(api: Api)
 
 @pytest.mark.parametrize("prefix", ["http://", "http://127.0.0.1"])
 def test_another_adapter_inside_a_paced_one_is_paced(prefix: str, api: Api) -> None:
-    calls = Limiter("sliding 2/day")
+    calls = Limiter("sliding 3/day")
     with Session() as session:
         session.mount("http://", PacedAdapter(calls, timeout=0))
         assert session.get(api.url).status_code == 200
         retrying = HTTPAdapter(max_retries=Retry(total=1, status_forcelist=[500]))
         session.mount(prefix, PacedAdapter(calls, adapter=retrying, timeout=0))
         api.replies.append((500, {}))
-        # The inner adapter repeats this request, without a further permit.
+        # The inner adapter repeats this request, with a further permit.
         assert session.get(api.url).status_code == 200
         with pytest.raises(RateLimited):
             session.get(api.url)
     assert len(api.paths) == 3
+
+
+def retrying_session(calls: Limiter, retry: Retry, timeout: float = 0) -> Session:
+    session = Session()
+    session.mount("http://", PacedAdapter(calls, adapter=HTTPAdapter(max_retries=retry), timeout=timeout))
+    return session
+
+
+@pytest.mark.parametrize(("status", "error"), [(502, exceptions.RetryError), (0, exceptions.ConnectionError)])
+def test_a_retry_without_a_permit_is_not_sent(status: int, error: type[Exception], api: Api) -> None:
+    api.replies += [(status, {})] * 6
+    with retrying_session(Limiter("sliding 3/day"), Retry(total=5, status_forcelist=[502])) as session:
+        with pytest.raises(error):
+            session.get(api.url)
+        with pytest.raises(RateLimited):
+            session.get(api.url)
+    assert len(api.paths) == 3
+
+
+def test_a_retry_waits_for_its_permit(api: Api) -> None:
+    calls = Limiter("sliding 1/50ms; sliding 9/day")
+    api.replies += [(502, {})] * 2
+    with retrying_session(calls, Retry(total=5, status_forcelist=[502]), timeout=60) as session:
+        assert session.get(api.url).status_code == 200
+    assert calls.usage(api.key)[1].used == 3
+
+
+def test_an_adapter_retries_freely_where_it_is_not_paced(api: Api) -> None:
+    calls, retry = Limiter("sliding 1/day"), Retry(total=5, status_forcelist=[502])
+    adapter = HTTPAdapter(max_retries=retry)
+    with Session() as paced, Session() as plain:
+        paced.mount("http://", PacedAdapter(calls, adapter=adapter, timeout=0))
+        plain.mount("http://", adapter)
+        paced.get(api.url)
+        api.replies += [(502, {})] * 2
+        assert plain.get(api.url).status_code == 200
+    assert type(retry) is Retry
