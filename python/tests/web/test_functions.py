@@ -62,7 +62,7 @@ def test_an_async_refund_if_is_awaited_under_every_server(count: Any) -> None:
     ({"on_denied": lambda *_: later({"error": "slow down"})}, 2, []),
     ({"on_denied": lambda *_: 429}, 2, ["wrong_result"]),
     ({"dry_run": "true"}, 5, ["wrong_option"]),
-    ({"name": "a", "names": ["b"]}, 2, ["ignored_option"]),
+    ({"name": "a", "names": ["b"]}, 2, []),
 ])  # fmt: skip
 def test_an_option_works_or_warns_once(count: Any, options: Any, passing: int, codes: list[str], caplog: Any) -> None:
     with warns(caplog, *codes):
