@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import pytest
 from flask import Blueprint, Flask
 from interfaces import passed, warns
 
@@ -79,3 +80,26 @@ def test_a_local_function_that_each_request_wraps_does_not_grow() -> None:
     app.add_url_rule("/", "page", lambda: RateLimit(limiter).flask(send)())
     assert {app.test_client().get("/").status_code for _ in range(50)} == {200}
     assert len(wrappers_of(send)) < 20
+
+
+@pytest.mark.parametrize("register", ["app.errorhandler(404)", "app.before_request", "area.app_errorhandler(404)"])
+@pytest.mark.parametrize("is_above", [True, False])
+def test_a_limit_above_a_hook_or_an_error_handler_is_reported(register: str, is_above: bool, caplog: Any) -> None:
+    module = {"app": Flask("app"), "area": Blueprint("area", __name__), "limit": RateLimit(THREE)}
+    decorators = f"@limit.flask\n@{register}" if is_above else f"@{register}\n@limit.flask"
+    exec(f'{decorators}\ndef missing(error=None):\n    return "none"\napp.register_blueprint(area)', module)
+    with warns(caplog, *["not_attached"] * is_above):
+        assert passed(module["app"]) == (8 if is_above else 3)
+
+
+def test_an_error_handler_that_is_also_a_limited_view_is_not_reported(caplog: Any) -> None:
+    app = Flask("app")
+
+    @app.get("/")
+    @RateLimit(THREE).flask
+    @app.errorhandler(404)
+    def page(_: object = None) -> str:
+        return "page"
+
+    with warns(caplog):
+        assert passed(app) == 3
