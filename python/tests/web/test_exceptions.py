@@ -3,12 +3,19 @@
 from contextlib import suppress
 from typing import Any
 
+import litestar
 import pytest
 from fastapi import FastAPI, Response
 from fastapi.middleware.cors import CORSMiddleware
 from interfaces import INTERFACES, Broken, Request, call
 from litestar import Litestar, get
 from litestar.exceptions import NotAuthorizedException
+from starlette.applications import Starlette
+from starlette.exceptions import HTTPException
+from starlette.middleware import Middleware
+from starlette.middleware.errors import ServerErrorMiddleware
+from starlette.middleware.exceptions import ExceptionMiddleware
+from starlette.routing import Route
 
 from ratelimit import Limiter, RateLimited
 from ratelimit.web import RateLimit
@@ -17,35 +24,72 @@ THREE = "sliding 3/hour"
 LOGGED_IN = (201, 204, 302, 303)
 
 
-@pytest.mark.parametrize("interface", ["asgi", "fastapi", "wsgi"])
 @pytest.mark.parametrize(
     ("refund_if", "remaining"),
     [(range(500, 600), 3), ([404], 2), (lambda status: status != 401, 2), *(([ok, 500], 2) for ok in LOGGED_IN)],
 )
-def test_it_is_a_500_unless_the_limit_counts_only_failures(interface: str, refund_if: Any, remaining: int) -> None:
+def test_in_fastapi_it_is_a_500_unless_the_limit_counts_only_failures(refund_if: Any, remaining: int) -> None:
     limits = [RateLimit(THREE, refund_if=refund_if) for _ in range(2)]
     with pytest.raises(Broken):
-        INTERFACES[interface](limits, Request(status=None))
+        INTERFACES["fastapi"](limits, Request(status=None))
     assert [limit.limiter.remaining("192.0.2.1") for limit in limits] == [remaining] * 2
 
 
-def test_a_raised_401_is_no_500() -> None:
-    def authentication(app: Any) -> Any:
-        async def reject(*_: Any) -> None:
-            raise NotAuthorizedException
-
-        return reject
-
-    @get("/")
-    async def page() -> None: ...
-
+@pytest.mark.parametrize("interface", ["asgi", "wsgi"])
+def test_it_counts_where_unknown_code_will_handle_it(interface: str) -> None:
     limit = RateLimit(THREE, refund_if=range(500, 600))
-    app = Litestar([page], middleware=[limit.asgi, authentication], logging_config=None)
-    assert [call(app).status for _ in range(4)] == [401, 401, 401, 429]
+    with pytest.raises(Broken):
+        INTERFACES[interface]([limit], Request(status=None))
+    assert limit.limiter.remaining("192.0.2.1") == 2
 
 
 class WrongPasswordError(Exception):
     pass
+
+
+def raising(error: Exception) -> Any:
+    """Returns a middleware that rejects every request."""
+
+    async def reject(*_: Any) -> None:
+        raise error
+
+    return lambda app: reject
+
+
+@pytest.mark.parametrize("error", [NotAuthorizedException(), WrongPasswordError()])
+def test_an_exception_that_litestar_makes_a_401_counts(error: Exception) -> None:
+    @get("/")
+    async def page() -> None: ...
+
+    app = Litestar(
+        [page],
+        middleware=[RateLimit(THREE, refund_if=range(500, 600)).asgi, raising(error)],
+        exception_handlers={WrongPasswordError: lambda *_: litestar.Response("", status_code=401)},
+        logging_config=None,
+    )
+    assert [call(app).status for _ in range(4)] == [401, 401, 401, 429]
+
+
+def test_a_401_that_starlette_sends_as_a_500_counts() -> None:
+    limit = RateLimit(THREE, refund_if=range(500, 600))
+    with pytest.raises(HTTPException):
+        call(Starlette(middleware=[Middleware(limit.asgi), Middleware(raising(HTTPException(401)))]))
+    assert limit.limiter.remaining("192.0.2.1") == 2
+
+
+@pytest.mark.parametrize(("has_private_handlers", "remaining"), [(True, 3), (False, 2)])
+def test_for_a_routes_limit_it_is_a_500_if_starlette_shows_its_handlers(
+    has_private_handlers: bool, remaining: int
+) -> None:
+    async def chat(request: Any) -> None:
+        if not has_private_handlers:
+            del request.app.middleware_stack.app._exception_handlers
+        raise Broken
+
+    limit = RateLimit(THREE, refund_if=range(500, 600))
+    with pytest.raises(Broken):
+        call(Starlette(routes=[Route("/", chat, middleware=[Middleware(limit.asgi)])]))
+    assert limit.limiter.remaining("192.0.2.1") == remaining
 
 
 def unauthorized(*_: Any) -> Response:
@@ -77,6 +121,8 @@ class Catching:
         (lambda app: app.add_exception_handler(500, unauthorized), [401, 401, 401, 429]),
         (lambda app: app.middleware("http")(catching), [401, 401, 401, 429]),
         (lambda app: app.add_middleware(Catching), [401, 401, 401, 429]),
+        (lambda app: app.add_middleware(ExceptionMiddleware, {WrongPasswordError: unauthorized}), [401, 401, 401, 429]),
+        (lambda app: app.add_middleware(ServerErrorMiddleware, unauthorized), [401, 401, 401, 429]),
         (lambda app: app.add_middleware(CORSMiddleware), [500] * 4),
     ],
 )
@@ -139,3 +185,25 @@ def test_a_500_that_the_application_chooses_for_a_denial_is_sent(handled: Any) -
     call(served, "/mail")
     answer = call(served, "/mail")
     assert (answer.status, answer.body) == (500, b"own")
+
+
+def expired(_: Any) -> str:
+    raise WrongPasswordError
+
+
+@pytest.mark.parametrize("function", ["key", "cost", "skip"])
+@pytest.mark.parametrize("is_around", [False, True])
+def test_the_error_of_a_function_reaches_the_applications_handler_for_it(function: str, is_around: bool) -> None:
+    app, limit = FastAPI(), RateLimit(THREE, **{function: expired})
+    app.add_exception_handler(WrongPasswordError, unauthorized)
+    if not is_around:
+        app.add_middleware(limit.asgi)
+    assert call(limit.asgi(app) if is_around else app).status == 401
+
+
+def test_the_error_of_a_function_still_reaches_the_server_after_a_handler_for_all_errors() -> None:
+    app = FastAPI()
+    app.add_exception_handler(Exception, unauthorized)
+    app.add_middleware(RateLimit(THREE, key=expired).asgi)
+    with pytest.raises(WrongPasswordError):
+        call(app)
