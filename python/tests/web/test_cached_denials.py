@@ -2,15 +2,18 @@
 
 import copy
 import pickle
+from uuid import uuid4
 
 import flask
 import pytest
 from django.http import HttpResponse
 from django.urls import path
-from django.views.decorators.cache import cache_control
+from django.views.decorators.cache import cache_control, cache_page
 from fastapi import FastAPI
 from flask_caching import Cache
-from interfaces import call, django_site
+from interfaces import INTERFACES, Request, call, django_site
+from rest_framework.views import APIView
+from starlette.responses import PlainTextResponse
 from werkzeug.exceptions import HTTPException
 
 from ratelimit import RateLimited
@@ -60,3 +63,70 @@ def test_a_body_from_on_denied_gets_no_store(body):
     with django_site("wsgi", [path("", limit.django(lambda _: HttpResponse()))]) as site:
         for limited in (app, site, limit.wsgi(app.wsgi_app), limit.asgi(FastAPI())):
             assert dict(call(limited).headers)["cache-control"] == "no-store"
+
+
+RESPONSES = {
+    "asgi": lambda headers: PlainTextResponse("later", 429, headers),
+    "fastapi": lambda headers: PlainTextResponse("later", 429, headers),
+    "wsgi": lambda headers: flask.Response("later", 429, headers),
+    "flask": lambda headers: flask.Response("later", 429, headers),
+    "django": lambda headers: HttpResponse("later", status=429, headers=headers),
+}
+
+
+def cache_controls(answer):
+    return [value for name, value in answer.headers if name == "cache-control"]
+
+
+@pytest.mark.parametrize("interface", INTERFACES)
+@pytest.mark.parametrize("outer", [[], [RateLimit("9999/day")]])
+@pytest.mark.parametrize(("headers", "sent"), [({}, "no-store"), ({"Cache-Control": "max-age=5"}, "max-age=5")])
+def test_a_response_from_on_denied_gets_no_store_unless_it_has_its_own(interface, outer, headers, sent):
+    response = RESPONSES[interface](headers)
+    limits = [*outer, RateLimit("0/day", on_denied=lambda *_: response)]
+    assert cache_controls(INTERFACES[interface](limits, Request())) == [sent]
+    assert ("cache-control" in response.headers) == bool(headers)
+
+
+def test_an_error_that_on_denied_raises_gets_no_store():
+    limit = RateLimit("0/day", on_denied=lambda *_: flask.abort(429))
+    assert cache_controls(INTERFACES["flask"]([limit], Request())) == ["no-store"]
+
+
+def test_a_cache_between_two_limits_sees_no_store():
+    seen = []
+
+    async def asgi_cache(scope, receive, send):
+        async def look(message):
+            seen.extend(value.decode() for name, value in message.get("headers", ()) if name == b"cache-control")
+            await send(message)
+
+        await RateLimit("0/day", on_denied=lambda *_: RESPONSES["asgi"]({})).asgi(FastAPI())(scope, receive, look)
+
+    def wsgi_cache(environ, start_response):
+        def look(status, headers):
+            seen.extend(value for name, value in headers if name == "cache-control")
+            return start_response(status, headers)
+
+        return RateLimit("0/day", on_denied=lambda *_: RESPONSES["wsgi"]({})).wsgi(flask.Flask("app"))(environ, look)
+
+    call(RateLimit("9/day").asgi(asgi_cache))
+    call(RateLimit("9/day").wsgi(wsgi_cache))
+    assert seen == ["no-store"] * 2
+
+
+def test_the_page_cache_of_django_stores_no_denial_with_status_200():
+    limit = RateLimit("sliding 1/day", on_denied=lambda *_: HttpResponse("later", status=200))
+    view = cache_page(60, key_prefix=uuid4().hex)(limit.django(lambda _, word: HttpResponse(word)))
+    with django_site("wsgi", [path("<word>", view)]) as site:
+        assert [call(site, route).body for route in ("/hats", "/shoes")] == [b"hats", b"later"]
+        assert call(site, "/shoes", peer="192.0.2.2").body == b"shoes"
+
+
+@pytest.mark.parametrize("settings", [{}, {"MIDDLEWARE": []}])
+def test_the_denial_of_a_throttle_gets_no_store(settings):
+    class Items(APIView):
+        throttle_classes = (RateLimit("0/day").drf,)
+
+    with django_site("wsgi", [path("", Items.as_view())], **settings) as site:
+        assert cache_controls(call(site)) == ["no-store"]

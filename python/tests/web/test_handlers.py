@@ -1,15 +1,18 @@
 """Who answers a refusal: `on_denied`, else the application's handler for 429, never one for all errors."""
 
 import json
+from datetime import datetime, timezone
 from typing import Any
 
 import flask
 import flask_restful
 import pytest
+from django.http import HttpResponseRedirect, JsonResponse
 from django.template.response import TemplateResponse
 from django.urls import path
+from django.utils.translation import gettext_lazy
 from fastapi import FastAPI
-from interfaces import call, django_site, passed, warns
+from interfaces import INTERFACES, Request, call, django_site, passed, warns
 from rest_framework.response import Response
 from rest_framework.views import APIView
 from starlette.exceptions import HTTPException as StarletteException
@@ -50,6 +53,7 @@ def refusal(place: str, limit: RateLimit, handlers: dict[Any, Any], view: Any = 
     answer = call(app)
     assert (answer.status, [value for name, value in answer.headers if name == "retry-after"]) == (429, ["60"])
     assert "ratelimit-policy" in dict(answer.headers)
+    assert [value for name, value in answer.headers if name == "cache-control"] == ["no-store"]
     return answer
 
 
@@ -90,6 +94,41 @@ def test_a_response_without_a_status_is_429_or_reported(caplog: Any) -> None:
     assert call(app).status == 200
     with warns(caplog, "wrong_result"):
         assert call(RateLimit("0/day", on_denied=lambda *_: PlainTextResponse("")).asgi(FastAPI())).status == 200
+
+
+@pytest.mark.parametrize(("response", "status"), [
+    (JsonResponse({}), 429),
+    (Response({}), 429),
+    (JsonResponse({}, status=200), 200),
+    (HttpResponseRedirect("/upgrade"), 302),
+])  # fmt: skip
+def test_a_django_response_without_a_status_is_429(response: Any, status: int, caplog: Any) -> None:
+    limit = RateLimit("0/day", on_denied=lambda *_: response)
+
+    class Items(APIView):
+        throttle_classes = (limit.drf,)
+
+    before = response.status_code
+    urls = [path("", limit.django(lambda _: JsonResponse({}))), path("items", Items.as_view())]
+    with warns(caplog):
+        with django_site("wsgi", urls) as app:
+            assert [call(app, route).status for route in ("/", "/items")] == [status] * 2
+        with django_site("wsgi", [], RATELIMIT=limit) as app:
+            assert call(app).status == status
+    assert response.status_code == before
+
+
+@pytest.mark.parametrize("interface", ["asgi", "wsgi", "django"])
+def test_a_dict_may_hold_a_lazy_translation_or_a_date(interface: str) -> None:
+    body = {"error": gettext_lazy("slow down"), "until": datetime(2027, 1, 2, 3, 4, tzinfo=timezone.utc)}
+    answer = INTERFACES[interface]([RateLimit("0/day", on_denied=lambda *_: body)], Request())
+    assert answer.status == 429
+    assert json.loads(answer.body) == {"error": "slow down", "until": "2027-01-02T03:04:00+00:00"}
+
+
+def test_a_lazy_translation_is_a_body_in_django() -> None:
+    limit = RateLimit("0/day", on_denied=lambda *_: gettext_lazy("slow down"))
+    assert INTERFACES["django"]([limit], Request())[::2] == (429, b"slow down")
 
 
 @pytest.mark.parametrize("server", ["wsgi", "asgi"])
