@@ -200,8 +200,9 @@ impl RateLimitLayer {
         self.set(|settings| (settings.dry_run, settings.has_callbacks) = (dry_run, settings.has_callbacks || dry_run))
     }
 
-    /// Builds a custom response for denied requests. The rate limit headers are added to it, but its own
-    /// `Retry-After` is kept. The function is not called for the 403 of a request without a key.
+    /// Builds a custom response for denied requests. The rate limit headers and `Cache-Control: no-store` are added
+    /// to it, but its own `Retry-After` and `Cache-Control` are kept. The function is not called for the 403 of a
+    /// request without a key.
     ///
     /// Do not call the limited service from it: the outer limits have been rolled back, so they would not count that
     /// work.

@@ -47,8 +47,8 @@ public final class FilterBuilder implements Cloneable {
     @FunctionalInterface
     public interface OnDenied {
         /**
-         * Writes the response. The denial's status is already set, and the rate limit headers are added. A Retry-After
-         * that this method sets replaces the denial's.
+         * Writes the response. The denial's status and {@code Cache-Control: no-store} are already set, and the rate
+         * limit headers are added. A Retry-After or Cache-Control that this method sets replaces the denial's.
          */
         void respond(HttpServletRequest request, HttpServletResponse response, Decision decision) throws IOException;
     }

@@ -48,7 +48,7 @@ final class Preflight {
         // After a 429 the browser would not send its request. An outer CORS filter can complete this response.
         response.setStatus(HttpServletResponse.SC_OK);
         response.setContentType("text/plain");
-        response.setHeader("cache-control", "no-store");
+        DenialResponse.forbidCaching(response);
         response.setContentLength(0);
         return false;
     }

@@ -178,6 +178,26 @@ class RateLimitFilterTest extends WithTomcat {
     }
 
     @Test
+    void onDeniedReplacesNoStoreWithAllItsLinesAndAResetRestoresIt() throws Exception {
+        FilterBuilder.OnDenied own = (request, response, decision) -> {
+            if (request.getHeader("x-how").equals("set")) {
+                response.setHeader("Cache-Control", "private");
+            } else {
+                response.addHeader("Cache-Control", "private");
+            }
+            response.addHeader("Cache-Control", "max-age=5");
+            if (request.getHeader("x-how").equals("reset")) {
+                response.reset();
+            }
+        };
+        serve(RateLimitFilter.builder(limiter("0/day")).onDenied(own).build());
+        for (String how : List.of("set", "add", "reset")) {
+            List<String> expected = how.equals("reset") ? List.of("no-store") : List.of("private", "max-age=5");
+            assertEquals(expected, ask("GET", "/", "x-how", how).headers().allValues("cache-control"), how);
+        }
+    }
+
+    @Test
     void refundIfSeesTheStatusOfATimeout() throws Exception {
         BlockingQueue<Integer> seen = new LinkedBlockingQueue<>();
         serve(RateLimitFilter.builder(limiter("1/day")).refundIf(seen::add).build());
