@@ -7,6 +7,10 @@ from server import BROKEN_STORE, Route
 
 KEYS = ("ada", "bob")
 LOCKOUT_MS = 1_800_000
+CACHEABLE = "public, max-age=60"
+"""The `Cache-Control` that code outside the limits sets."""
+OWN_CACHE_CONTROL = "max-age=5"
+"""The one that a denial's function sets."""
 INNER_POLICY = "sliding 1/hour"
 """The limit of the function that a handler can call."""
 
@@ -56,6 +60,7 @@ class Limit:
     """Whether its denial handler lets the request through."""
     count_preflight: bool = False
     roll_back: bool = True
+    on_denied: Literal["", "body", "cacheable"] = ""
 
 
 @dataclass(frozen=True)
@@ -73,6 +78,8 @@ class Request:
     """The calls during a stream, or after a timeout, a cancellation or a disconnect."""
     other_lines: tuple[str, ...] = ()
     """Header lines that the handler ignores."""
+    is_cacheable: bool = False
+    """Whether code outside the limits lets caches store the route's responses."""
 
     def lines(self) -> list[str]:
         headers = {
@@ -84,6 +91,7 @@ class Request:
             "x-end": self.end,
             "x-status": str(self.status),
             "x-later-calls": ", ".join(self.later_calls),
+            "x-outer": f"cache-control: {CACHEABLE}" if self.is_cacheable else None,
         }
         return [f"{name}: {value}" for name, value in headers.items() if value] + list(self.other_lines)
 
@@ -129,7 +137,7 @@ class Application:
             "key": "function" if limit.by_user else "header",
             "methods": limit.methods,
             "count_preflight": limit.count_preflight,
-            "on_denied": limit.is_soft and "next",
+            "on_denied": "next" if limit.is_soft else limit.on_denied,
             "on_missing_key": "deny",
         }
         given: dict[str, object] = {name: value for name, value in options.items() if value}

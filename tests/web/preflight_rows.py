@@ -23,6 +23,8 @@ NOT_IN_PREFLIGHTS = [
     ["authorization: Bearer guess", "authorization:"],
 ]
 CORS = "x-end: cors"
+OUTER_METHODS = "x-outer: access-control-allow-methods: POST"
+OUTER_HEADERS = "x-outer: access-control-allow-headers: content-type"
 
 
 def counted(left: str, *lines: str, status: int = 200) -> Step:
@@ -85,6 +87,13 @@ PREFLIGHTS = [
         "preflight-refund-keeps-forged",
         [hourly(2)],
         [counted("1"), counted("0", CORS), counted("0", CORS), counted("0"), stopped()],
+    ),
+    Row("preflight-headers-outside", [hourly(1)], [counted("0", OUTER_HEADERS, CORS)] * 3),
+    Row("preflight-methods-outside", [hourly(1)], [counted("0", OUTER_METHODS, "x-end: cors-headers")] * 3),
+    Row(
+        "preflight-answered-only-outside",
+        [hourly(2)],
+        [counted("1", OUTER_HEADERS), counted("0", OUTER_METHODS), stopped(OUTER_HEADERS, CORS)],
     ),
     Row(
         "preflight-nested",

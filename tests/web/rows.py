@@ -31,10 +31,6 @@ def run_step(server: Server, row: Row, step: Step, traits: Sequence[str]) -> Ite
     yield from compare("body", REST_OF_HOUR.sub("#", body), step.body)
     # Tomcat writes the type without its space.
     yield from compare("content type", re.sub("; ?", "; ", response.content_type).lower(), step.content_type)
-    if "writes_refusals" in traits and step.cache_control and status != 200:
-        step = replace(step, cache_control="")
-    if "no_own_response" in traits and step.cache_control == "" and status != 200:
-        step = replace(step, cache_control="no-store")
     yield from compare("cache control", response.cache_control, step.cache_control)
     if step.fields is not None:
         fields = [

@@ -50,7 +50,9 @@ def compare(server: Server, application: Application, traits: Sequence[str]) -> 
             name for name, route in DRY_RUN.findall(written) if route.rstrip(";") in (application.name, *EVERY_PATH)
         ]
         headers = {name: rounded(value) for name, value in response.limit_headers}
-        got, expected = Outcome(response.status, headers, usage), model.serve(request)
+        expected = model.serve(request)
+        cache_control = None if expected.cache_control is None else response.cache_control
+        got = Outcome(response.status, headers, cache_control, usage)
         got.warnings, got.dry_runs = sorted(WARNING.findall(written)), set(logged)
         for part in fields(Outcome):
             if getattr(got, part.name) != getattr(expected, part.name):

@@ -32,6 +32,10 @@ def used_up(name: str) -> str:
     return problem(QUOTA, rf"Policy \"{name}\" is used up. Try again in # seconds.", name)
 
 
+def too_costly(name: str) -> str:
+    return problem(QUOTA, rf"The request costs more than policy \"{name}\" has left. Try again in # seconds.", name)
+
+
 def blocked(name: str) -> str:
     return problem(QUOTA, rf"This client is blocked under policy \"{name}\". Try again in # seconds.", name)
 

@@ -36,33 +36,36 @@ const answering = (status) => ({
   ),
 })[entry];
 
-const WAIT = { "Retry-After": "120" };
-const answeringWithWait = {
-  express: (_, response) => response.set(WAIT).send("slow down"),
-  fastify: (_, reply) => reply.headers(WAIT).send("slow down"),
-  hono: (context) => context.text("slow down", 429, WAIT),
+/** Makes an `onDenied` that sets a header. */
+const answeringWith = (name, value) => ({
+  express: (_, response) => response.set(name, value).send("slow down"),
+  fastify: (_, reply) => reply.header(name, value).send("slow down"),
+  hono: (context) => context.text("slow down", 429, { [name]: value }),
   koa: (context) => {
-    context.set(WAIT);
+    context.set(name, value);
     context.body = "slow down";
   },
-  fetch: () => new Response("slow down", { status: 429, headers: WAIT }),
+  fetch: () => new Response("slow down", { status: 429, headers: { [name]: value } }),
   nest: (context, decision) => {
-    context.switchToHttp().getResponse().header("Retry-After", "120");
+    context.switchToHttp().getResponse().header(name, value);
     return answering()(context, decision);
   },
-}[entry];
+})[entry];
 
 const user = (request) => header(request, "x-user");
 const WORDS = {
   key: {
     header: api.byHeader("x-key"), host: api.byHeader("host"), proxy: api.byIp({ trustedProxies: 1 }), function: user,
-    list: [api.byHeader("x-key"), user], throws: fail,
+    list: [api.byHeader("x-key"), user], throws: fail, ip: api.byIp(), peer: api.byIp({ trustedProxies: 0 }),
     ...Object.fromEntries(["Authorization", "PROXY-AUTHORIZATION", "cookie"].map((name) => [name, api.byHeader(name)])),
   },
   cost: { function: (request) => Number(header(request, "x-cost")) },
   skip: { function: (request) => header(request, "x-skip") !== undefined },
   refund_if: { success: (status) => status < 400, failure: [[500, 599]], always: () => true, throws: fail },
-  on_denied: { body: answering(), status: answering(418), retry: answeringWithWait, next: (...given) => given[3]() },
+  on_denied: {
+    body: answering(), status: answering(418), next: (...given) => given[3](),
+    retry: answeringWith("Retry-After", "120"), cacheable: answeringWith("Cache-Control", "max-age=5"),
+  },
 };
 
 /** Makes the limit a function that returns a view of one limiter. */
@@ -113,6 +116,11 @@ const stalled = [];
 /** For the request whose client leaves: promises of the disconnect, and of the calls after it. */
 const leaving = {};
 
+const CORS_ANSWERS = {
+  cors: { "Access-Control-Allow-Methods": "POST" },
+  "cors-headers": { "Access-Control-Allow-Headers": "content-type" },
+};
+
 async function answer(_, request, limits) {
   await makeCalls(request, limits, "x-calls");
   const status = Number(header(request, "x-status") ?? 200);
@@ -132,7 +140,7 @@ async function answer(_, request, limits) {
     console.log("handler waits");
     await leaving.calls;
   }
-  const headers = end === "cors" ? { "Access-Control-Allow-Methods": "POST" } : {};
+  const headers = CORS_ANSWERS[end] ?? {};
   return { status: end === "timeout" ? 504 : status, headers, body: end === "stream" || end === "abort" ? parts : body };
 }
 
@@ -152,11 +160,26 @@ async function usage(_, request) {
   return { body: all.map(([{ used }]) => used).join() };
 }
 
+/** Sets the response header that a request asks for, outside the limits. */
+function preset({ headers }, response) {
+  if (headers["x-outer"]) response.setHeader(...headers["x-outer"].split(": "));
+}
+
+/** Hono's limits do not see the response of Node.js, so the header is also set as Hono's middleware would set it. */
+function presetInHono(...given) {
+  const limit = api.rateLimit(...given);
+  return Object.assign((context, next) => {
+    const line = context.req.header("x-outer");
+    if (line) context.header(...line.split(": "));
+    return limit(context, next);
+  }, limit);
+}
+
 const routes = JSON.parse(readFileSync(process.env.ROUTES, "utf8"));
-const server = await serve(api, [
+const server = await serve(entry === "hono" ? { rateLimit: presetInHono } : api, [
   { path: "/usage", limits: [], answer: usage },
   ...routes.map(({ path, limits }) => ({ path, limits: limits.map(limitOf), answer })),
 ]);
 await Promise.all(blocks);
-server.prependListener("request", reportEnd);
+server.prependListener("request", reportEnd).prependListener("request", preset);
 console.log(`listening on ${server.address().port}`);

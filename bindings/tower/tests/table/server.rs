@@ -6,7 +6,7 @@ use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use http::header::ACCESS_CONTROL_ALLOW_METHODS;
+use http::header::{ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS};
 use http::request::Parts;
 use http::{Extensions, HeaderMap, HeaderName, HeaderValue, StatusCode};
 use ratelimit_any::{Handle, Options};
@@ -45,7 +45,8 @@ async fn main() -> Result<()> {
     let app = app.route("/usage", any(usage).with_state(Arc::new(limiters)));
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     println!("listening on {}", listener.local_addr()?.port());
-    let service = app.layer(from_fn(supervise)).into_make_service_with_connect_info::<SocketAddr>();
+    let app = app.layer(from_fn(add_outer_header)).layer(from_fn(supervise));
+    let service = app.into_make_service_with_connect_info::<SocketAddr>();
     Ok(axum::serve(listener, service).await?)
 }
 
@@ -104,7 +105,7 @@ fn open(limit: &Value, name: &str, policies: Vec<Policy>) -> Result<Handle> {
 
 fn key(word: &str) -> Result<KeyFrom> {
     Ok(match word {
-        "peer" => KeyFrom::ip(&ClientOptions::default())?,
+        "ip" | "peer" => KeyFrom::ip(&ClientOptions::default())?,
         "proxy" => KeyFrom::ip(&ClientOptions { trusted_proxies: TrustedProxies::Hops(1), ..Default::default() })?,
         "header" => KeyFrom::header(HeaderName::from_static("x-key")),
         "Authorization" | "PROXY-AUTHORIZATION" | "cookie" => KeyFrom::header(word.parse()?),
@@ -134,6 +135,10 @@ fn set(layer: RateLimitLayer, (option, value): (&String, &Value)) -> Result<Rate
         ("on_denied", Some("retry")) => layer.on_denied(|_, _| {
             (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "120")]).into_response().map(|_| "slow down".into())
         }),
+        ("on_denied", Some("cacheable")) => layer.on_denied(|_, _| {
+            let head = (StatusCode::TOO_MANY_REQUESTS, [("cache-control", "max-age=5")]);
+            head.into_response().map(|_| "slow down".into())
+        }),
         ("on_denied", _) => layer.on_denied(|_, _| StatusCode::IM_A_TEAPOT.into_response().map(|_| "slow down".into())),
         _ => layer,
     })
@@ -147,6 +152,7 @@ async fn answer(headers: HeaderMap, extensions: Extensions) -> (StatusCode, Head
     let mut own = HeaderMap::new();
     match header::<String>(&headers, "x-end").as_deref() {
         Some("cors") => _ = own.insert(ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("POST")),
+        Some("cors-headers") => _ = own.insert(ACCESS_CONTROL_ALLOW_HEADERS, HeaderValue::from_static("content-type")),
         Some("throw") => panic!("broken"),
         Some("timeout") => std::future::pending().await,
         Some("cancel") => {
@@ -180,6 +186,17 @@ async fn time_out(request: Request, next: Next) -> Response {
     }
     let response = tokio::time::timeout(Duration::from_millis(1), next.run(request)).await;
     response.unwrap_or_else(|_| StatusCode::GATEWAY_TIMEOUT.into_response())
+}
+
+/// Adds the header that a request asks for to a response that lacks it, outside the limits.
+async fn add_outer_header(request: Request, next: Next) -> Response {
+    let line = header::<String>(request.headers(), "x-outer").unwrap_or_default();
+    let mut response = next.run(request).await;
+    if let Some((name, value)) = line.split_once(": ") {
+        let name = HeaderName::from_str(name).expect("it is a name");
+        response.headers_mut().entry(name).or_insert(value.parse().expect("it is a value"));
+    }
+    response
 }
 
 struct Logger;

@@ -39,6 +39,8 @@ var (
 		"header":   web.ByHeader("x-key"),
 		"host":     web.ByHeader("host"),
 		"proxy":    web.ByIP(ratelimit.ClientOptions{TrustedHops: 1, ForwardingField: "x-forwarded-for", IPv6Prefix: 64}),
+		"ip":       web.ByIP(ratelimit.DefaultClientOptions()),
+		"peer":     web.ByIP(ratelimit.DefaultClientOptions()),
 		"function": byUser,
 		"list":     web.All(web.ByHeader("x-key"), byUser),
 		"throws":   web.By(func(*http.Request) string { panic("broken") }),
@@ -126,6 +128,8 @@ func (l limit) options(limiter *ratelimit.Limiter) web.Options {
 				w.WriteHeader(http.StatusTeapot)
 			case "retry":
 				w.Header().Set("Retry-After", "120")
+			case "cacheable":
+				w.Header().Add("Cache-Control", "max-age=5")
 			}
 			fmt.Fprint(w, "slow down")
 		}
@@ -139,6 +143,8 @@ func answer(w http.ResponseWriter, r *http.Request) {
 		panic("broken")
 	case "cors":
 		w.Header().Set("Access-Control-Allow-Methods", "POST")
+	case "cors-headers":
+		w.Header().Set("Access-Control-Allow-Headers", "content-type")
 	case "late":
 		*r.Context().Value(lateWriterKey{}).(*http.ResponseWriter) = w
 		return
@@ -195,6 +201,16 @@ func timing(next http.Handler) http.HandlerFunc {
 	}
 }
 
+// presetting sets the response header that a request asks for, outside the limits.
+func presetting(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if name, value, isAsked := strings.Cut(r.Header.Get("x-outer"), ": "); isAsked {
+			w.Header().Set(name, value)
+		}
+		next.ServeHTTP(w, r)
+	}
+}
+
 // recovering answers a panic with 500, as routers do. net/http alone closes the connection.
 func recovering(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -241,7 +257,7 @@ func main() {
 			}
 			handler = must(web.New(limiter, route.Limits[i].options(limiter))).Handler(handler)
 		}
-		http.Handle(route.Path, reporting(recovering(writingLate(timing(handler)))))
+		http.Handle(route.Path, reporting(recovering(writingLate(timing(presetting(handler))))))
 	}
 	http.HandleFunc("/usage", usage)
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))

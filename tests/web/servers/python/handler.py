@@ -50,14 +50,19 @@ def named_limiter(name: str, given: dict[str, Any]) -> Any:
     return limiters[name]
 
 
-def routes(respond: Respond, decorator: Any = None) -> list[tuple[str, list[RateLimit]]]:
-    """Returns each path with its limits. `decorator` returns the framework's decorator of a limit."""
+def routes(respond: Respond, decorator: Any = None, without_status: Respond = str) -> list[tuple[str, list[RateLimit]]]:
+    """Returns each path with its limits.
+
+    `decorator` returns the framework's decorator of a limit, and `without_status` a denial that has only this body.
+    """
     words: dict[str, dict[str, Any]] = {
         "key": {
             "header": by_header("x-key"),
             "host": by_header("host"),
             **{name: by_header(name) for name in ("Authorization", "PROXY-AUTHORIZATION", "cookie")},
             "proxy": by_ip(trusted_proxies=1),
+            "ip": by_ip(),
+            "peer": by_ip(trusted_proxies=0),
             "function": user,
             "list": [by_header("x-key"), user],
             "throws": fail,
@@ -71,9 +76,10 @@ def routes(respond: Respond, decorator: Any = None) -> list[tuple[str, list[Rate
             "throws": fail,
         },
         "on_denied": {
-            "body": lambda *_: "slow down",
+            "body": lambda *_: without_status("slow down"),
             "status": lambda *_: respond("slow down", 418, {}),
             "retry": lambda *_: respond("slow down", 429, {"Retry-After": "120"}),
+            "cacheable": lambda *_: respond("slow down", 429, {"Cache-Control": "max-age=5"}),
         },
     }
 
@@ -179,6 +185,8 @@ def response_to(request: Any, respond: Respond, stream: Respond) -> Any:
             return stream(body, status)
         case "cors":
             return respond(body, status, {"Access-Control-Allow-Methods": "POST"})
+        case "cors-headers":
+            return respond(body, status, {"Access-Control-Allow-Headers": "content-type"})
         case "constant":
             return constant_response(respond)
         case "timeout":

@@ -10,6 +10,7 @@ from typing import Any
 
 from handler import answer, answer_async, routes, usage
 from interruptions import around_asgi, around_wsgi
+from outer_header import adding_in_asgi, adding_in_wsgi
 from ratelimit.web import RateLimited, RateLimitMiddleware
 
 METHODS = ["GET", "HEAD", "POST", "OPTIONS"]
@@ -20,25 +21,26 @@ def decorated(view: Any, decorators: list[Any]) -> Any:
     return reduce(lambda inner, decorator: decorator(inner), reversed(decorators), view)
 
 
-def starlette(is_fastapi: bool) -> Any:
+def starlette(kind: str) -> Any:
     from starlette.applications import Starlette
     from starlette.middleware import Middleware
     from starlette.requests import Request
     from starlette.responses import PlainTextResponse, StreamingResponse
-    from starlette.routing import Route
+    from starlette.routing import Route, Router
 
     async def view(request: Request) -> Any:
         return await answer_async(request, PlainTextResponse, StreamingResponse)
 
-    app: Any = Starlette()
-    if is_fastapi:
+    # A router alone has no layer that is known to turn an exception into a 500.
+    app: Any = Router() if kind == "bare" else Starlette()
+    if kind == "fastapi":
         from fastapi import FastAPI
 
         app = FastAPI()
         app.add_middleware(RateLimitMiddleware)
     app.routes.append(Route("/usage", lambda request: PlainTextResponse(usage(request))))
     for path, limits in routes(PlainTextResponse):
-        if is_fastapi:
+        if kind == "fastapi":
             app.add_api_route(path, view, methods=METHODS, dependencies=[limit.fastapi() for limit in limits])
         else:
             middleware = [Middleware(RateLimitMiddleware, limit=limit) for limit in limits]
@@ -106,7 +108,7 @@ def django(kind: str) -> Any:
         return await answer_async(request, respond, stream, is_django=True)
 
     urlpatterns.append(path("usage", lambda request: respond(usage(request))))
-    for route, limits in routes(respond, lambda limit: limit.django):
+    for route, limits in routes(respond, lambda limit: limit.django, HttpResponse):
         if kind == "drf":
             from rest_framework.decorators import api_view, throttle_classes
 
@@ -120,18 +122,20 @@ def django(kind: str) -> Any:
 def run_asgi(app: Any, listener: socket.socket) -> None:
     import uvicorn
 
-    uvicorn.Server(uvicorn.Config(around_asgi(app), proxy_headers=False, log_level="warning")).run([listener])
+    wrapped = adding_in_asgi(around_asgi(app))
+    uvicorn.Server(uvicorn.Config(wrapped, proxy_headers=False, log_level="warning")).run([listener])
 
 
 def run_wsgi(app: Any, listener: socket.socket) -> None:
     from werkzeug.serving import make_server
 
-    make_server("127.0.0.1", 0, around_wsgi(app), threaded=True, fd=listener.fileno()).serve_forever()
+    make_server("127.0.0.1", 0, adding_in_wsgi(around_wsgi(app)), threaded=True, fd=listener.fileno()).serve_forever()
 
 
 SERVERS: dict[str, tuple[Callable[[], Any], Callable[[Any, socket.socket], None]]] = {
-    "starlette": (lambda: starlette(is_fastapi=False), run_asgi),
-    "fastapi": (lambda: starlette(is_fastapi=True), run_asgi),
+    "starlette": (lambda: starlette("application"), run_asgi),
+    "fastapi": (lambda: starlette("fastapi"), run_asgi),
+    "asgi": (lambda: starlette("bare"), run_asgi),
     "flask": (flask, run_wsgi),
     "django-wsgi": (lambda: django("wsgi"), run_wsgi),
     "django-asgi": (lambda: django("asgi"), run_asgi),

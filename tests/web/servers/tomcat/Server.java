@@ -5,8 +5,12 @@ import jakarta.servlet.AsyncContext;
 import jakarta.servlet.AsyncEvent;
 import jakarta.servlet.AsyncListener;
 import jakarta.servlet.Filter;
+import jakarta.servlet.FilterChain;
 import jakarta.servlet.FilterRegistration;
 import jakarta.servlet.ServletContext;
+import jakarta.servlet.ServletException;
+import jakarta.servlet.ServletRequest;
+import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
@@ -37,6 +41,7 @@ import ratelimit.web.RequestKey;
 public final class Server extends HttpServlet {
     private static final long serialVersionUID = 1;
     private static final RequestKey BY_USER = RequestKey.by(request -> request.getHeader("x-user"));
+    private static final RequestKey BY_PEER = RequestKey.byIp(ClientOptions.DEFAULT);
     private static final Map<String, RequestKey> KEYS = Map.of(
             "header", RequestKey.byHeader("x-key"),
             "host", RequestKey.byHeader("host"),
@@ -69,6 +74,9 @@ public final class Server extends HttpServlet {
         var servlet = context.addServlet("answer", new Server());
         servlet.addMapping("/");
         servlet.setAsyncSupported(true);
+        FilterRegistration.Dynamic outer = context.addFilter("outer", Server::preset);
+        outer.addMappingForUrlPatterns(null, true, "/*");
+        outer.setAsyncSupported(true);
         for (JsonElement route : routes.getAsJsonArray()) {
             String path = route.getAsJsonObject().get("path").getAsString();
             for (JsonElement limit : route.getAsJsonObject().getAsJsonArray("limits")) {
@@ -78,6 +86,17 @@ public final class Server extends HttpServlet {
                 filter.setAsyncSupported(true);
             }
         }
+    }
+
+    /** Sets the response header that a request asks for, outside the limits. */
+    private static void preset(ServletRequest request, ServletResponse response, FilterChain chain)
+            throws IOException, ServletException {
+        String line = ((HttpServletRequest) request).getHeader("x-outer");
+        if (line != null) {
+            String[] header = line.split(": ");
+            ((HttpServletResponse) response).setHeader(header[0], header[1]);
+        }
+        chain.doFilter(request, response);
     }
 
     private static Filter filter(JsonObject limit) {
@@ -122,7 +141,7 @@ public final class Server extends HttpServlet {
     private static FilterBuilder set(FilterBuilder filter, String option, String word) {
         return switch (option) {
             case "name" -> filter.names(word);
-            case "key" -> filter.key(KEYS.get(word));
+            case "key" -> filter.key(word.equals("ip") || word.equals("peer") ? BY_PEER : KEYS.get(word));
             case "fields" -> filter.fields(FieldStyle.valueOf(word.toUpperCase(Locale.ROOT)));
             case "saturated_status" -> filter.saturatedStatus(Integer.parseInt(word));
             case "on_missing_key" -> word.equals("deny") ? filter.denyMissingKey() : filter.allowMissingKey();
@@ -139,6 +158,8 @@ public final class Server extends HttpServlet {
                     response.setStatus(418);
                 } else if (word.equals("retry")) {
                     response.setHeader("Retry-After", "120");
+                } else if (word.equals("cacheable")) {
+                    response.addHeader("Cache-Control", "max-age=5");
                 }
                 response.getWriter().print("slow down");
             });
@@ -177,6 +198,8 @@ public final class Server extends HttpServlet {
         response.setStatus(request.getHeader("x-status") == null ? 200 : request.getIntHeader("x-status"));
         if ("cors".equals(request.getHeader("x-end"))) {
             response.setHeader("Access-Control-Allow-Methods", "POST");
+        } else if ("cors-headers".equals(request.getHeader("x-end"))) {
+            response.setHeader("Access-Control-Allow-Headers", "content-type");
         }
         String remaining = RateLimitFilter.decisions(request).stream()
                 .map(decision -> Long.toString(decision.remaining()))
