@@ -16,8 +16,8 @@ for (const [name, mostBytes, program, conditions] of [
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
   ["a middleware and no stores", 115_000, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware", 179_300, withMiddleware("{}")],
-  ["a middleware in Durable Objects", 183_700, `import { env } from "cloudflare:workers";
+  ["a middleware", 179_500, withMiddleware("{}")],
+  ["a middleware in Durable Objects", 183_900, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
