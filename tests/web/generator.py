@@ -38,7 +38,7 @@ def generate(seed: int, traits: Sequence[str]) -> Application:
     # It takes several preflights to use up their key.
     share = dice.choice([0.1, 0.1, 0.1, 0.9])
     requests = [like_a_preflight(dice, each) if dice.random() < share else each for each in requests]
-    functions: Any = ["", "", "body", "body"]
+    functions: Any = ["", "", "body", "cacheable"]
     limits = [each if each.is_soft else replace(each, on_denied=dice.choice(functions)) for each in limits]
     requests = [replace(each, is_cacheable=dice.random() < 0.3) for each in requests]
     return Application(tuple(counters), tuple(limits), tuple(requests))
