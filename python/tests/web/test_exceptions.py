@@ -191,11 +191,16 @@ def expired(_: Any) -> str:
     raise WrongPasswordError
 
 
+def raise_401(*_: Any) -> None:
+    raise HTTPException(401)
+
+
 @pytest.mark.parametrize("function", ["key", "cost", "skip"])
 @pytest.mark.parametrize("is_around", [False, True])
-def test_the_error_of_a_function_reaches_the_applications_handler_for_it(function: str, is_around: bool) -> None:
+@pytest.mark.parametrize("handler", [unauthorized, raise_401])
+def test_the_error_of_a_function_reaches_the_handler_for_it(function: str, is_around: bool, handler: Any) -> None:
     app, limit = FastAPI(), RateLimit(THREE, **{function: expired})
-    app.add_exception_handler(WrongPasswordError, unauthorized)
+    app.add_exception_handler(WrongPasswordError, handler)
     if not is_around:
         app.add_middleware(limit.asgi)
     assert call(limit.asgi(app) if is_around else app).status == 401
