@@ -2,6 +2,7 @@
 
 import doctest
 import inspect
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -106,3 +107,13 @@ def test_an_adapter_retries_freely_where_it_is_not_paced(api: Api) -> None:
         api.replies += [(502, {})] * 2
         assert plain.get(api.url).status_code == 200
     assert type(retry) is Retry
+
+
+def test_the_retry_of_the_docstring_leaves_a_429_to_the_pause(api: Api) -> None:
+    advised = re.search(r"`max_retries=(.*?)`", inspect.getdoc(PacedAdapter))[1]
+    api.replies += [(0, {}), (429, {"retry-after": "600"})]
+    with retrying_session(Limiter("sliding 9/day"), eval(advised)) as session:
+        assert session.get(api.url).status_code == 429
+        with pytest.raises(RateLimited):
+            session.get(api.url)
+    assert len(api.paths) == 2
