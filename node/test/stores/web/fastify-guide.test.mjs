@@ -91,7 +91,7 @@ row("fastifyRateLimit", ({ isOurs }) => assert.ok(isOurs ? rateLimit === ourPlug
 
 row("timeWindow", async ({ start }) => assert.deepEqual(await statuses(await start()), LIMITED));
 
-row("neither", async ({ start, isOurs }) => {
+row("no `max`", async ({ start, isOurs }) => {
   const [{ headers }] = await responses(await start({}, {}));
   if (isOurs) assert.match(headers["ratelimit-policy"], /q=1000;w=60$/);
   else assert.deepEqual([headers["x-ratelimit-limit"], headers["x-ratelimit-reset"]], ["1000", "60"]);
