@@ -58,6 +58,15 @@ fn packed_logs_are_read_in_all_their_parts() {
 }
 
 #[test]
+fn zstd_may_begin_with_a_skippable_frame_of_any_length() {
+    for (magic, length) in [(0x184D_2A50_u32, 0_u32), (0x184D_2A50, 250), (0x184D_2A50, 251), (0x184D_2A5F, 100_000)] {
+        let frame = [&magic.to_le_bytes()[..], &length.to_le_bytes(), &vec![0; length as usize]].concat();
+        let log = [frame.clone(), frame, zstd(&four())].concat();
+        assert_eq!(counts(&replay_with(&["--limit", "3/minute", "-"], &log)), json!([4, 3, 1]), "{length}");
+    }
+}
+
+#[test]
 fn an_archive_is_named_with_what_to_do() {
     let log = file("files-zip.log", b"PK\x03\x04\x14\0\0\0");
     let error = ratelimit(&["replay", "--limit", "3/minute", &log]).failed(2);

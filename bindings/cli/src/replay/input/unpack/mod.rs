@@ -16,6 +16,7 @@ const HEAD: usize = 262;
 /// The maximum number of compression layers. Logs are sometimes compressed twice.
 const MAX_LAYERS: usize = 3;
 
+const ZSTD: (&str, &str) = ("zst", "packed with zstd");
 /// Compressed files and archives: infer's name for each type, and what the file is. Its other types are ignored, because
 /// a log can begin like one, as with `BM`.
 const PACKINGS: [(&str, &str); 11] = [
@@ -26,7 +27,7 @@ const PACKINGS: [(&str, &str); 11] = [
     ("gz", "packed with gzip"),
     ("bz2", "packed with bzip2"),
     ("xz", "packed with xz"),
-    ("zst", "packed with zstd"),
+    ZSTD,
     ("lz4", "packed with lz4"),
     ("lz", "packed with lzip"),
     ("Z", "packed with compress"),
@@ -47,7 +48,9 @@ impl From<io::Error> for Unreadable {
 }
 
 fn packing(head: &[u8]) -> Option<(&'static str, &'static str)> {
-    PACKINGS.into_iter().find(|(name, _)| infer::is(head, name))
+    let known = PACKINGS.into_iter().find(|(name, _)| infer::is(head, name));
+    // infer looks behind a skippable frame, which can be longer than the head.
+    known.or_else(|| zstd::is_skippable_frame(head).then_some(ZSTD))
 }
 
 /// Returns whether a file is compressed or an archive, also in a format that is not read.

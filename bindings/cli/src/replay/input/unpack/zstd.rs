@@ -5,6 +5,12 @@ use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::io::{self, BufRead, BufReader, Read};
 
+/// Returns whether these bytes begin a frame of metadata, which a decoder skips.
+pub(super) fn is_skippable_frame(head: &[u8]) -> bool {
+    let header = FrameDecoder::new().init(head);
+    matches!(header, Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame { .. })))
+}
+
 /// Decompresses consecutive frames. A log that was appended to, or compressed in parallel, has many.
 pub(super) struct Zstd {
     packed: BufReader<Bytes>,
