@@ -47,6 +47,16 @@ fn a_table_is_the_same_however_it_was_saved() {
 }
 
 #[test]
+fn a_number_after_2200_is_a_compact_date_or_an_error_in_a_table_as_in_json() {
+    let json = |time: &str| format!("{{\"time\":{time},\"ip\":\"192.0.2.1\"}}\n");
+    for log in [|time: &str| dated(&[time]), json] {
+        assert_eq!(read(&log("20260507150501"), &[])["from_ms"], FIRST_MS);
+        let error = error(&log("20261307150501"));
+        assert!(error.contains("\"20261307150501\", which as Unix time is after the year 2200"), "{error}");
+    }
+}
+
+#[test]
 fn dates_are_read_in_their_usual_spellings() {
     for time in [
         "07.05.2026 15:05:01",

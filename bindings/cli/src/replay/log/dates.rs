@@ -49,8 +49,10 @@ pub(super) fn ctime(text: &[u8]) -> Option<u64> {
 /// Reads the time in a cell of a table. If `dates` is not known, the first date that fits only one order sets it.
 pub(super) fn in_cell(text: &[u8], dates: &mut Option<Dates>) -> Result<u64, Fault> {
     let counted = if *dates == Some(Dates::Days) { days(text) } else { None };
-    if let Some(unix_ms) = counted.or_else(|| time::any(text).ok()) {
-        return Ok(unix_ms);
+    match counted.map_or_else(|| time::any(text), Ok) {
+        // A table has more forms than that rule lists.
+        Err(Fault::Rule(_)) => {}
+        result => return result,
     }
     let wrong = || Fault::Message(format!("the time is \"{}\", must be like 2015-05-17 10:05:03", printable(text)));
     let spelled = Spelled::split(text).ok_or_else(wrong)?;

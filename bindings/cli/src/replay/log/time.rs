@@ -2,6 +2,7 @@
 
 use super::{Fault, dates};
 use crate::calendar;
+use crate::text::printable;
 use jiff::civil::Time;
 use jiff::fmt::strtime::{self, BrokenDownTime};
 use jiff::tz::Offset;
@@ -9,12 +10,16 @@ use memchr::memchr;
 
 /// A number below this, the start of 1980, is more likely a duration than a time.
 const SMALL_MS: u64 = 315_532_800_000;
+/// The end of 2200. A number that would fall later is not a Unix time.
+const END_MS: u64 = 7_289_654_400_000;
 
 const NO_TIME: Fault =
     Fault::Rule("the time is not like 2015-05-17T10:05:03Z, 17/May/2015:10:05:03 +0000 or 1431857103");
 
 /// Apache and nginx. HAProxy adds the decimals.
 const COMMON: &str = "%d/%b/%Y:%T%.f";
+/// The length of `20260304150503`.
+const COMPACT_LENGTH: usize = 14;
 
 /// Reads the time of a common log, `17/May/2015:10:05:03 +0000`. Most lines have the same second as the line before, or
 /// at least the same day and zone.
@@ -74,6 +79,9 @@ pub(super) fn first<T: AsRef<[u8]>>(texts: impl Iterator<Item = T>) -> Result<(u
 /// Returns whether a time is written more precisely than in whole seconds.
 pub(super) fn has_fraction(text: &[u8]) -> bool {
     let has_decimals = text.windows(2).any(|pair| matches!(pair, [b'.' | b',', b'0'..=b'9']));
+    if compact(text).is_some() {
+        return text.len() > COMPACT_LENGTH;
+    }
     has_decimals || digits(text).is_some_and(|number| number >= 100_000_000_000)
 }
 
@@ -82,14 +90,36 @@ pub(super) fn is_likely(unix_ms: u64) -> bool {
     unix_ms >= SMALL_MS
 }
 
-/// Reads a time in any known form: RFC 3339 and similar ones, one with the name of its month, or a number since 1970.
-/// Without a zone it is UTC.
+/// Reads a time in any known form: RFC 3339 and similar ones, one with the name of its month, a number since 1970,
+/// or a compact date. Without a zone it is UTC.
 pub(super) fn any(text: &[u8]) -> Result<u64, Fault> {
     let unix_ms = match format_of(text) {
         Some(format) => formatted(format, text),
-        None => since_1970(text),
+        None => match since_1970(text) {
+            Some(unix_ms @ ..END_MS) => Some(unix_ms),
+            Some(_) => Some(compact(text).ok_or_else(|| after_2200(text))?),
+            None => None,
+        },
     };
     unix_ms.or_else(|| dates::with_month_name(text)).ok_or(NO_TIME)
+}
+
+#[cold]
+fn after_2200(text: &[u8]) -> Fault {
+    Fault::Message(format!(
+        "the time is \"{}\", which as Unix time is after the year 2200; it must be like 1431857103 or 20150517100503",
+        printable(text)
+    ))
+}
+
+/// Reads a date without separators, `20260304150503`. Further digits are decimals, with or without a point.
+fn compact(text: &[u8]) -> Option<u64> {
+    // Many Unix times in microseconds and nanoseconds begin like a date.
+    since_1970(text).filter(|unix_ms| *unix_ms >= END_MS)?;
+    let (date, rest) = text.split_at_checked(COMPACT_LENGTH)?;
+    let ms = if rest.is_empty() { 0 } else { thousandths(rest.strip_prefix(b".").unwrap_or(rest))? };
+    let unix_ms = formatted("%Y%m%d%H%M%S", date)? + u64::from(ms);
+    (unix_ms < END_MS).then_some(unix_ms)
 }
 
 /// Chooses the format of a server's time by its punctuation. Trying each in turn would be slow, because jiff allocates
@@ -120,11 +150,15 @@ fn formatted(format: &str, text: &[u8]) -> Option<u64> {
     calendar::unix_ms(time.to_datetime().ok()?, zone(&text[length..])?)
 }
 
-/// Reads a number since 1970, with or without decimals. The number of digits decides the unit: seconds have up to 11
-/// (until the year 5138), milliseconds up to 14, microseconds up to 17, nanoseconds more.
+/// Reads a number since 1970, with or without decimals. The number of digits decides the unit: seconds have up to
+/// 11, milliseconds up to 14, microseconds up to 17, nanoseconds more. A number beyond 64 bits saturates.
 fn since_1970(text: &[u8]) -> Option<u64> {
     let point = memchr(b'.', text).unwrap_or(text.len());
-    let whole = digits(&text[..point])?;
+    let whole = match digits(&text[..point]) {
+        Some(whole) => whole,
+        None if point > 0 && text[..point].iter().all(u8::is_ascii_digit) => u64::MAX,
+        None => return None,
+    };
     let ms = if point == text.len() { 0 } else { thousandths(&text[point + 1..])? };
     match whole {
         0..100_000_000_000 => Some(whole * 1000 + u64::from(ms)),
@@ -257,9 +291,31 @@ mod tests {
             ("1431857103250999", NOON + 250),
             ("1431857103250999999", NOON + 250),
             ("0", 0),
+            ("7289654399", END_MS - 1000),
+            ("20150517100503", NOON),
+            ("20150517100503.25", NOON + 250),
+            ("20150517100503250", NOON + 250),
+            ("20150517100503250999", NOON + 250),
+            ("20150517100503250999999", NOON + 250),
+            // Microseconds of 2033, although they begin like a date.
+            ("2015051710050325", 2_015_051_710_050),
         ] {
             assert_eq!(any(text.as_bytes()).ok(), Some(ms), "{text}");
         }
+    }
+
+    #[test]
+    fn a_number_after_2200_that_is_no_date_is_refused_with_the_cause() {
+        for text in ["7289654400", "7289654400000", "20151317100503", "20150230100503250", "99990517100503"] {
+            let fault = any(text.as_bytes()).unwrap_err().to_string();
+            assert!(fault.contains(text) && fault.contains("after the year 2200"), "{fault}");
+        }
+    }
+
+    #[test]
+    fn a_compact_date_has_a_fraction_only_after_its_seconds() {
+        let texts = ["20150517100503", "20150517100503250", "20150517100503.2", "1431857103250"];
+        assert_eq!(texts.map(|text| has_fraction(text.as_bytes())), [false, true, true, true]);
     }
 
     #[test]
