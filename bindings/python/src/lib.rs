@@ -72,6 +72,8 @@ mod _ratelimit {
     #[pymodule_export]
     use super::limiter::Limiter;
     #[pymodule_export]
+    use super::options::prepare_file_store;
+    #[pymodule_export]
     use super::policy::Policy;
     #[pymodule_export]
     use super::pool::Worker;

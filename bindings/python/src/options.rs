@@ -13,7 +13,7 @@ use crate::warning;
 use pyo3::exceptions::{PyOSError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PyTuple};
-use ratelimit_any::{OpenError, Options, log_line};
+use ratelimit_any::{OpenError, Options, StoreUrl, log_line};
 use ratelimit_core::Field;
 use ratelimit_core::driver::DEFAULT_DEADLINE_MS;
 use std::path::{PathBuf, absolute};
@@ -120,6 +120,13 @@ pub(crate) fn of_limiter<'py>(py: Python<'py>, given: Option<&Bound<'py, PyDict>
 /// Reads the option `max_identities`.
 pub(crate) fn max_identities(given: &Bound<'_, PyAny>) -> PyResult<u64> {
     integer(given, Field::MaxIdentities)
+}
+
+/// If `url` is that of a file store, prepares its directory without creating a file, and returns `True`.
+#[pyfunction]
+#[pyo3(name = "_prepare_file_store")]
+pub(crate) fn prepare_file_store(py: Python<'_>, url: &str) -> PyResult<bool> {
+    StoreUrl::prepare_file_store(url).map_err(|error| failed(py, &error))
 }
 
 /// Logs a warning of a store.

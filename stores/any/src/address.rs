@@ -83,6 +83,14 @@ impl StoreUrl {
         }
     }
 
+    /// If `text` is the URL of a file store, prepares its directory without opening a limit, and returns `true`.
+    #[cfg(feature = "folder")]
+    pub fn prepare_file_store(text: &str) -> Result<bool, OpenError> {
+        let StoreUrl::Folder(path) = StoreUrl::parse(text.trim())? else { return Ok(false) };
+        ratelimit_host::prepare_directory(&path)?;
+        Ok(true)
+    }
+
     /// Creates the remote store for the URL `text`.
     #[cfg_attr(
         not(any(feature = "redis", feature = "postgres", feature = "cluster")),

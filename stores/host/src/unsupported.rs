@@ -16,3 +16,12 @@ pub fn open_backend(
     validate(name, policies, settings.max_identities)?;
     Err(OpenError::UnsupportedSystem)
 }
+
+/// Always fails.
+///
+/// # Errors
+/// The file store needs Linux.
+#[doc(hidden)]
+pub fn prepare_directory(_: &Path) -> Result<(), OpenError> {
+    Err(OpenError::UnsupportedSystem)
+}

@@ -7,11 +7,11 @@ from typing import Any, cast
 from ..._concurrency import Concurrency
 from ..._limiter import Limiter
 from ..._ratelimit import _shown
-from ..._shared import SharedLimiter, shared
+from ..._shared import SharedLimiter
 from .._options import Options, check_options
 from .._rule import Rule
 from .._rule.build import rule_of
-from .._rule.limiters import LIMITER_OPTIONS, RATE_OPTIONS, IdleLimiters, Limiters, Policies
+from .._rule.limiters import LIMITER_OPTIONS, RATE_OPTIONS, IdleLimiters, Limiters, Policies, open_probe
 from .handed_out import HandedOut
 from .stores import Stores
 
@@ -95,7 +95,7 @@ class Configuration:
         # Other stores connect at a limiter's first call, so creating one only reads the URL.
         opens_at_once = re.match(r"(?i)\s*(file|cluster)://", str(store))
         if self.is_enabled and (self.is_open or not opens_at_once):
-            shared("1/day", name="group-probe", store=store)
+            open_probe("group", store)
 
 
 def require_name(name: object) -> None:

@@ -26,5 +26,6 @@ mod tree;
 
 pub use backend::open_backend;
 pub use open::inspect::stuck_lock;
+pub use open::prepare_directory;
 pub use store::list::list_keys;
 pub use summary::{Summary, summary};

@@ -15,7 +15,7 @@ use super::prepare::{prepare, warn_of_truncation};
 use ratelimit_core::Records;
 use ratelimit_core::driver::ignored_cap_warning;
 use ratelimit_shared::{OpenError, Warner, above_standard_streams, identity};
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{Access, FlockOperation, access, flock};
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io;
 use std::mem::offset_of;
@@ -41,19 +41,17 @@ pub(crate) struct OpenRequest<'a> {
 /// Opens the file, or a separate one for this container if another container's processes are using it.
 pub(crate) fn open(request: &OpenRequest<'_>) -> Result<Map, OpenError> {
     let folder = request.folder;
-    match request.creates.then(|| DirBuilder::new().mode(0o700).create(folder)) {
-        Some(Err(error)) if error.kind() != io::ErrorKind::AlreadyExists => {
-            return Err(io_error("create the folder", folder)(error));
-        }
-        // By its path, because without permissions the directory cannot be opened.
-        Some(Ok(())) => undo_umask(fs::metadata(folder), 0o700, |mode| fs::set_permissions(folder, mode)),
-        _ => {}
+    if request.creates {
+        create_directory(folder)?;
     }
     let identity = identity(request.name, request.records.policies());
     let this = this_process(identity).map_err(io_error("read", Path::new("/proc")))?;
     let stem = stem(request.name, &this.identity);
     let path = folder.join(format!("{stem}.limits"));
-    warn_of_other_policies(folder, request.name, &this.identity, request.warner);
+    // An operator's command counts nothing, and cannot know whether the service has several plans under the name.
+    if request.creates {
+        warn_of_other_policies(folder, request.name, &this.identity, request.warner);
+    }
     match open_file(&path, this, request) {
         Err(OpenError::InUse { by: OTHER_NAMESPACE, .. }) => {
             let own = folder.join(format!("{stem}-{}.limits", this.pid_namespace));
@@ -68,6 +66,28 @@ pub(crate) fn open(request: &OpenRequest<'_>) -> Result<Map, OpenError> {
         }
         result => result,
     }
+}
+
+/// Creates the directory if it is missing, and checks that limits can be opened in it. Creates no file.
+///
+/// # Errors
+/// If the directory cannot be created, or this process may not write to it.
+#[doc(hidden)]
+pub fn prepare_directory(folder: &Path) -> Result<(), OpenError> {
+    create_directory(folder)?;
+    // With the dot, a path that is not a directory fails too.
+    let checked = access(folder.join("."), Access::WRITE_OK | Access::EXEC_OK);
+    checked.map_err(|error| io_error("write to", folder)(error.into()))
+}
+
+fn create_directory(folder: &Path) -> Result<(), OpenError> {
+    match DirBuilder::new().mode(0o700).create(folder) {
+        // By its path, because without permissions the directory cannot be opened.
+        Ok(()) => undo_umask(fs::metadata(folder), 0o700, |mode| fs::set_permissions(folder, mode)),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+        Err(error) => return Err(io_error("create the folder", folder)(error)),
+    }
+    Ok(())
 }
 
 const OTHER_NAMESPACE: &str = "processes of another container";
