@@ -12,6 +12,8 @@ use ratelimit_core::driver::Reply;
 use serde_json::{Value, json};
 
 pub(super) struct KeyState {
+    /// The key that was read, if it has a credential's SHA-256 in place of what the operator gave.
+    pub(super) hashed_key: Option<Vec<String>>,
     /// Those of the view, if there is one.
     pub(super) policies: Vec<Policy>,
     /// The operator has given the key's plan.
@@ -43,6 +45,9 @@ impl KeyState {
         let mut fields = if self.has_leases() { block_json(&self.peek) } else { self.verdict_json() };
         fields["policies"] = policies_json(&self.policies);
         fields["usage"] = usage_json(&self.policies, &self.usage);
+        if let Some(parts) = &self.hashed_key {
+            fields["hashed_key"] = json!(parts);
+        }
         fields
     }
 
@@ -59,6 +64,11 @@ impl KeyState {
 /// Returns whether a key differs from one that was never seen.
 pub(super) fn is_in_use(usage: &[Usage]) -> bool {
     usage.iter().any(|usage| usage.blocked || usage.used > 0)
+}
+
+/// Returns whether the service has counted a key. A block does not show that: it may be an operator's mistake.
+pub(super) fn has_counts(usage: &[Usage]) -> bool {
+    usage.iter().any(|usage| usage.used > 0)
 }
 
 /// Returns the policy strings that a verdict is for, or null for a concurrency limit.

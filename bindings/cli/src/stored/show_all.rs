@@ -1,11 +1,14 @@
 //! `ratelimit key show` without `--name`: a key under each limit of the catalog that has counts for it, or denies it.
 
 use super::KeyArgs;
+use super::credential;
 use super::key_state::{KeyState, is_in_use};
 use super::limits::{EMPTY_CATALOG, catalogs};
 use super::listed_key::printable_json;
 use super::location::Location;
-use super::operate::{open, read_state, title, warn_of_addresses};
+use super::operate::{open, title, title_of, warn_of_addresses};
+use super::read::read_states;
+use super::unsearched::{full_catalog_notes, full_catalogs, list_command, more_parts_note};
 use crate::calendar;
 use crate::failure::Failure;
 use crate::text::printable;
@@ -21,30 +24,35 @@ struct Found<'a> {
 
 pub(super) fn show_all(args: &KeyArgs, location: &Location) -> Result<String, Failure> {
     let catalogs = catalogs(location)?;
-    let (mut found, mut unused) = (Vec::new(), Vec::new());
+    let (mut found, mut unused, mut list_commands) = (Vec::new(), Vec::new(), Vec::new());
     for catalog in &catalogs {
         let (name, found_before) = (&catalog.name[..], found.len());
+        let has_siblings = catalog.entries.len() > 1;
         for entry in &catalog.entries {
-            let state = open(&args.limiter, name, location, &entry.policies)
-                .and_then(|handle| read_state(args, &handle))
+            let states = open(&args.limiter, name, location, &entry.policies)
+                .and_then(|handle| read_states(args, &handle))
                 .map_err(|failure| Failure::Store(format!("{}: {failure}", title(args, name))))?;
-            if is_in_use(&state.usage) || !state.peek.is_allowed() {
-                found.push(Found {
-                    name,
-                    last_used_ms: entry.last_used_ms,
-                    has_siblings: catalog.entries.len() > 1,
-                    state,
-                });
+            for state in states {
+                if is_in_use(&state.usage) || !state.peek.is_allowed() {
+                    found.push(Found { name, last_used_ms: entry.last_used_ms, has_siblings, state });
+                }
             }
         }
         if found.len() == found_before {
             unused.push(name);
+            for entry in &catalog.entries {
+                list_commands.push(list_command(&args.limiter, name, has_siblings.then_some(&entry.policies)));
+            }
         }
     }
     warn_of_addresses(args, found.iter().flat_map(|found| &found.state.usage));
     if args.limiter.json {
         let limits = Value::from_iter(found.iter().map(Found::json));
-        return Ok(printable_json(&json!({ "limits": limits, "no_counts": unused })) + "\n");
+        let fields = json!({
+            "limits": limits, "no_counts": unused, "list_commands": list_commands,
+            "full_catalogs": full_catalogs(&catalogs),
+        });
+        return Ok(printable_json(&fields) + "\n");
     }
     if catalogs.is_empty() {
         return Ok(EMPTY_CATALOG.into());
@@ -54,14 +62,18 @@ pub(super) fn show_all(args: &KeyArgs, location: &Location) -> Result<String, Fa
         text += &format!("no counts in: {}\n", printable(unused.join(", ").as_bytes()));
     }
     if found.is_empty() {
-        text += "The service may use another key. Give all parts of the key.\n";
+        text += "The service may use another key.\n";
+        text += &credential::unused_note(&args.parts);
     }
-    Ok(text)
+    if !list_commands.is_empty() {
+        text += &more_parts_note(&list_commands);
+    }
+    Ok(text + &full_catalog_notes(&catalogs))
 }
 
 impl Found<'_> {
     fn text(&self, args: &KeyArgs) -> String {
-        let mut title = title(args, self.name);
+        let mut title = title_of(&self.state, args, self.name);
         if self.has_siblings {
             title += &format!(" (limit last used {} UTC)", calendar::text(self.last_used_ms));
         }

@@ -12,19 +12,19 @@ use std::time::Duration;
 const OLD: &str = "sliding 100/day; sliding 10000/30d by day";
 const NEW: &str = "sliding 200/day; sliding 10000/30d by day";
 
-fn cli(url: &str, words: &[&str]) -> (i32, String, String) {
+pub(super) fn cli(url: &str, words: &[&str]) -> (i32, String, String) {
     run(Command::new(env!("CARGO_BIN_EXE_ratelimit")).args(words).env("RATELIMIT_STORE", url))
 }
 
 #[track_caller]
-fn ok(url: &str, words: &[&str]) -> String {
+pub(super) fn ok(url: &str, words: &[&str]) -> String {
     let (status, out, err) = cli(url, words);
     assert_eq!(status, 0, "{err}");
     out + &err
 }
 
 #[track_caller]
-fn fails(url: &str, words: &[&str], status: i32) -> String {
+pub(super) fn fails(url: &str, words: &[&str], status: i32) -> String {
     let (found, out, err) = cli(url, words);
     assert_eq!((found, &*out), (status, ""), "{err}");
     err
@@ -35,7 +35,7 @@ fn limits(url: &str) -> Vec<Value> {
     json["limits"].as_array().unwrap().iter().map(|entry| json!([entry["name"], entry["limit"]])).collect()
 }
 
-fn service(url: &str, name: &str, limit: &str) -> Handle {
+pub(super) fn service(url: &str, name: &str, limit: &str) -> Handle {
     let handle = open(limit, name, url);
     handle.ready(Duration::from_secs(60)).wait().unwrap();
     handle
@@ -109,6 +109,8 @@ fn one_command_shows_a_key_under_all_limits(url: &str) {
         "  sliding 20000/30d by day: 28,000 used\n",
         "  if it has no plan (--with-limits): 0 of 20,000 left, the next call passes in ",
         "no counts in: login\n",
+        "Keys with more parts",
+        "  ratelimit key list --name login --top 100000\n",
     ];
     assert_eq!(text.lines().count(), starts.len(), "{text}");
     assert!(text.split_inclusive('\n').zip(starts).all(|(line, start)| line.starts_with(start)), "{text}");

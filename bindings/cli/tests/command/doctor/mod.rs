@@ -6,12 +6,15 @@
 #[cfg(target_os = "linux")]
 mod addresses;
 mod catalog;
+mod credentials;
 #[cfg(target_os = "linux")]
 mod directory;
 mod key;
 mod leases;
 mod passwords;
 mod redis;
+#[cfg(target_os = "linux")]
+mod unsearched;
 
 use ratelimit_any::{Handle, Options};
 use serde_json::Value;

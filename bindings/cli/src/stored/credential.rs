@@ -1,0 +1,78 @@
+//! Keys that may contain a credential header's value, which middleware counts by its SHA-256.
+//!
+//! Output ends up in tickets and logs, so no message here contains the value.
+
+use super::listed_key::quoted;
+use ratelimit_core::http::{credential_key, header_key};
+
+const SCHEMES: [&str; 2] = ["Bearer", "Basic"];
+
+/// Returns the scheme that a part of a key begins with. HTTP ignores its case.
+fn scheme(part: &str) -> Option<&'static str> {
+    let (word, _) = part.trim_start().split_once(' ')?;
+    SCHEMES.into_iter().find(|scheme| scheme.eq_ignore_ascii_case(word))
+}
+
+/// Joins each scheme and its token, which the shell passes as two parts if the quotes are missing.
+fn rejoined(parts: &[String]) -> Vec<String> {
+    let mut joined: Vec<String> = Vec::new();
+    for part in parts {
+        match joined.last_mut() {
+            Some(last) if SCHEMES.contains(&last.as_str()) => *last += &format!(" {part}"),
+            _ => joined.push(part.clone()),
+        }
+    }
+    joined
+}
+
+fn digest(part: &str) -> String {
+    credential_key(&header_key(&[part.as_bytes()]).unwrap_or_default())
+}
+
+/// Returns the key with a digest in place of each part that has a scheme, or `None` if no part has one.
+pub(super) fn with_hashed_tokens(parts: &[String]) -> Option<Vec<String>> {
+    let hash_token = |part: String| if scheme(&part).is_some() { digest(&part) } else { part };
+    let hashed = Vec::from_iter(rejoined(parts).into_iter().map(hash_token));
+    (hashed != parts).then_some(hashed)
+}
+
+/// Returns the keys that middleware may count instead. A cookie has no scheme, so any part can be a credential.
+pub(super) fn hashed_keys(parts: &[String]) -> Vec<Vec<String>> {
+    let mut keys = Vec::from_iter(with_hashed_tokens(parts));
+    let parts = rejoined(parts);
+    let base = keys.first().unwrap_or(&parts).clone();
+    for (at, part) in parts.iter().enumerate() {
+        if scheme(part).is_none() {
+            let mut key = base.clone();
+            key[at] = digest(part);
+            keys.push(key);
+        }
+    }
+    keys
+}
+
+/// Returns the parts of a key for a report, without the token after a scheme.
+pub(super) fn masked(parts: &[String]) -> Vec<String> {
+    let mask = |part: String| scheme(&part).map_or(part, |scheme| format!("{scheme} ***"));
+    rejoined(parts).into_iter().map(mask).collect()
+}
+
+/// Returns the error for a write that would miss the client, and could put its credential in the store.
+pub(super) fn refusal(problem: &str, hashed_key: &[String]) -> String {
+    format!(
+        "{problem}. Middleware counts Authorization, Proxy-Authorization and Cookie by the value's SHA-256.\n\
+         Nothing was changed. Write this as KEY:\n  {}\n\
+         If the service's key function returns the raw value, add --force instead. A block then stores it in plain text.",
+        arguments(hashed_key)
+    )
+}
+
+/// Returns a line for a token that was not found in either form, and nothing for any other key.
+pub(super) fn unused_note(parts: &[String]) -> String {
+    let Some(hashed_key) = with_hashed_tokens(parts) else { return String::new() };
+    format!("The key's SHA-256 has no counts either: {}\n", arguments(&hashed_key))
+}
+
+fn arguments(parts: &[String]) -> String {
+    Vec::from_iter(parts.iter().map(|part| quoted(part.as_bytes()))).join(" ")
+}

@@ -1,0 +1,131 @@
+//! `ratelimit key` with the value of a header that middleware counts by its SHA-256.
+//!
+//! Each credential contains `SECRET`, so `run` fails if a command prints it.
+
+use super::catalog::{fails, ok, service};
+use ratelimit_any::Key;
+use ratelimit_core::http::credential_key;
+use ratelimit_testkit::redis::Server;
+use serde_json::{Value, json};
+
+const LIMIT: &str = "sliding 100/day";
+const TOKEN: &str = "Bearer hidden";
+const COOKIE: &str = "session=hidden";
+
+fn words<'a>(verb: &'a str, rest: &[&'a str]) -> Vec<&'a str> {
+    [&["key", verb, "--name", "api", "--limit", LIMIT], rest].concat()
+}
+
+fn digest(value: &str) -> String {
+    credential_key(value.as_bytes())
+}
+
+/// Asserts that both writes are refused with this key to use instead.
+#[track_caller]
+fn refuses(url: &str, parts: &[&str], instead: &str) {
+    for verb in ["block", "reset"] {
+        let error = fails(url, &words(verb, parts), 2);
+        assert!(error.contains("SHA-256") && error.contains(&format!("\n  {instead}\n")), "{error}");
+    }
+}
+
+fn a_leaked_credential_is_found_and_blocked_by_its_digest(url: &str) {
+    let api = service(url, "api", LIMIT);
+    for value in [TOKEN, COOKIE] {
+        let key = digest(value);
+        let _ = api.charge(&key, 3).wait().unwrap();
+        for show in [vec!["key", "show", value], words("show", &[value])] {
+            let text = ok(url, &show);
+            let start = format!("{key} (the credential's SHA-256) in api: not blocked\n  {LIMIT}: 3 used\n");
+            assert!(text.starts_with(&start) && text.lines().count() == 3, "{text}");
+        }
+        let json: Value = serde_json::from_str(&ok(url, &words("show", &[value, "--json"]))).unwrap();
+        assert_eq!([&json["hashed_key"], &json["usage"][0]["used"]], [&json!([key]), &json!(3)]);
+        refuses(url, &[value], &key);
+        refuses(url, &[&format!(" {value}\t")], &key);
+
+        // This block outlasts the counts, and so hides them.
+        ok(url, &words("block", &[&key, "--for", "7d"]));
+        assert!(api.peek(&key).wait().unwrap().blocked);
+        assert!(ok(url, &["key", "show", value]).contains("SHA-256) in api: blocked until "));
+        refuses(url, &[value], &key);
+
+        let _ = api.charge(Key::parts(&["GET /a", &key]), 1).wait().unwrap();
+        assert!(ok(url, &["key", "show", "GET /a", value]).starts_with(&format!("GET /a, {key} (")));
+        refuses(url, &["GET /a", value], &format!("'GET /a' {key}"));
+    }
+    // The list has no secret either.
+    assert!(ok(url, &words("list", &[])).starts_with("api: 4 keys in use, 2 blocked"));
+}
+
+#[test]
+#[ignore = "needs redis"]
+fn in_redis_a_leaked_credential_is_found_and_blocked_by_its_digest() {
+    let server = Server::start("redis-server", &[]);
+    a_leaked_credential_is_found_and_blocked_by_its_digest(&server.url());
+}
+
+#[cfg(target_os = "linux")]
+mod in_a_directory {
+    use super::*;
+    use tempfile::TempDir;
+
+    fn store() -> (TempDir, String) {
+        let directory = tempfile::tempdir().unwrap();
+        let url = format!("file://{}", directory.path().display());
+        (directory, url)
+    }
+
+    #[test]
+    fn a_leaked_credential_is_found_and_blocked_by_its_digest() {
+        let (_directory, url) = store();
+        super::a_leaked_credential_is_found_and_blocked_by_its_digest(&url);
+    }
+
+    #[test]
+    fn a_token_without_counts_is_refused_however_it_is_typed() {
+        let (_directory, url) = &store();
+        let _api = service(url, "api", LIMIT);
+        for value in [TOKEN, "Basic hidden", "bearer hidden"] {
+            refuses(url, &[value], &digest(value));
+            for show in [vec!["key", "show", value], words("show", &[value])] {
+                assert!(ok(url, &show).contains(&format!("SHA-256 has no counts either: {}\n", digest(value))));
+            }
+        }
+        refuses(url, &["Bearer", "hidden"], &digest(TOKEN));
+        refuses(url, &["/a", TOKEN], &format!("/a {}", digest(TOKEN)));
+        assert!(ok(url, &words("list", &[])).starts_with("api: 0 keys in use"));
+        for parts in [&["Bearer"][..], &["Basically ada"], &["basic", "ada"]] {
+            ok(url, &words("block", parts));
+        }
+    }
+
+    #[test]
+    fn a_raw_token_is_written_with_force_or_counts_and_its_block_can_be_lifted() {
+        let (_directory, url) = &store();
+        let api = service(url, "api", LIMIT);
+        let _ = api.charge(digest(TOKEN), 1).wait().unwrap();
+        let is_blocked = || api.peek(TOKEN).wait().unwrap().blocked;
+        assert!(ok(url, &words("block", &[TOKEN, "--force"])).starts_with("Bearer *** in api: blocked"));
+        assert!(is_blocked());
+        fails(url, &words("block", &[TOKEN]), 2);
+        let text = ok(url, &["key", "show", TOKEN]);
+        assert!(text.contains("SHA-256) in api: not blocked") && text.contains("*** in api: blocked"), "{text}");
+        ok(url, &words("reset", &[TOKEN]));
+        assert!(!is_blocked());
+
+        let _ = api.charge(TOKEN, 1).wait().unwrap();
+        ok(url, &words("block", &[TOKEN]));
+        assert!(is_blocked());
+    }
+
+    #[test]
+    fn counts_under_another_plan_of_the_name_decide_too() {
+        let (_directory, url) = &store();
+        let (_free, paid) = (service(url, "api", LIMIT), service(url, "api", "sliding 900/day"));
+        let _ = paid.charge(digest(COOKIE), 1).wait().unwrap();
+        refuses(url, &[COOKIE], &digest(COOKIE));
+        let _ = paid.charge(TOKEN, 1).wait().unwrap();
+        ok(url, &words("block", &[TOKEN]));
+    }
+}
