@@ -255,6 +255,27 @@ def test_green_threads_take_turns_and_a_fork_goes_on(redis: Redis) -> None:
     assert said(program) == "240 6\n"
 
 
+def test_overlapping_green_threads_leave_no_wake_up_tokens(redis: Redis) -> None:
+    program = f"""
+        from gevent import monkey; monkey.patch_all()
+        import gevent, ratelimit, redis
+        from ratelimit._waiting.green import groups
+        client = redis.Redis.from_url("{redis.url}")
+        def send(*command):
+            gevent.sleep(0.001)
+            return client.execute_command(*command)
+        limiter = ratelimit.shared("9999/day", name="tokens", store=ratelimit.redis_through(send), deadline_ms=60_000)
+        left = []
+        def work(key):
+            assert all(limiter.check(key).decided_by == "store" for _ in range(50))
+            # The other greenlets are still in a call, which keeps the group alive.
+            left.extend(len(group.notifier.take()) for group in groups.values())
+        gevent.joinall([gevent.spawn(work, key) for key in range(8)], raise_error=True)
+        print(left[0])
+    """
+    assert int(said(program)) <= 16
+
+
 def test_a_plain_view_of_django_undoes_a_limit_with_an_async_client(redis: Redis) -> None:
     program = f"""
         import asyncio, django, ratelimit, redis.asyncio
