@@ -19,6 +19,8 @@ use core::task::Waker;
 #[cfg(not(target_os = "unknown"))]
 use napi_derive::napi;
 use ratelimit_any::Handle;
+#[cfg(not(target_os = "unknown"))]
+use ratelimit_any::Turn;
 use ratelimit_core::driver::{stack_text, store_only, warn_of_small_buckets, warn_when_full};
 use ratelimit_core::http::{ByIp, Terms};
 use ratelimit_core::{Config, Field, Limiter, Policy};
@@ -42,6 +44,9 @@ pub struct State {
     pub(crate) terms: Registry<Box<Terms>>,
     pub(crate) stores: Option<Rc<Stores>>,
     pub(crate) mailbox: Arc<Mailbox>,
+    /// Has the event loop drop a turn when it ends.
+    #[cfg(not(target_os = "unknown"))]
+    pub(crate) at_end_of_turn: Option<Box<dyn Fn(Turn)>>,
     /// Why the last hot call failed.
     pub(crate) failure: Option<Failure>,
 }
@@ -209,6 +214,12 @@ impl Engine {
     /// Returns how many limiters there are.
     pub fn limiters(&self) -> usize {
         self.state().limiters.len()
+    }
+
+    /// Sets the function that has the event loop drop a turn when it ends, which sends its last batches of checks.
+    #[cfg(not(target_os = "unknown"))]
+    pub fn set_end_of_turn(&self, schedule: impl Fn(Turn) + 'static) {
+        self.state().at_end_of_turn = Some(Box::new(schedule));
     }
 
     /// Returns the mailbox.

@@ -124,8 +124,22 @@ fn decide(state: &mut State, bytes: &[u8], slots: &mut Slots, take: bool) -> Res
     }
     with_key(bytes, slots, &mut |key, slots| {
         let (at_ms, cost) = (time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
-        apply(state, Operation::decide(key, cost, take, at_ms)?, slots)
+        let operation = Operation::decide(key, cost, take, at_ms)?;
+        #[cfg(not(target_os = "unknown"))]
+        return apply_in_batch(state, operation, slots);
+        #[cfg(target_os = "unknown")]
+        apply(state, operation, slots)
     })
+}
+
+/// Only checks and peeks wait in a batch. A process that exits at once must not lose a write.
+#[cfg(not(target_os = "unknown"))]
+fn apply_in_batch(state: &mut State, operation: Operation<KeyRef<'_>>, slots: &mut Slots) -> Result<f64> {
+    let (outcome, turn) = ratelimit_any::batched(|| apply(state, operation, slots));
+    if let (Some(turn), Some(at_end_of_turn)) = (turn, &state.at_end_of_turn) {
+        at_end_of_turn(turn);
+    }
+    outcome
 }
 
 fn apply(state: &mut State, operation: Operation<KeyRef<'_>>, slots: &mut Slots) -> Result<f64> {

@@ -34,6 +34,8 @@ const JEST_FILE = `
     expect(await limiter.check(Buffer.from("ada"))).toMatchObject({ allowed: true, remaining: 1 });
     jest.useFakeTimers();
     expect(await limiter.check("ada")).toMatchObject({ allowed: true, remaining: 0 });
+    const burst = await Promise.all(Array.from({ length: 100 }, (_, key) => limiter.check(key)));
+    expect(burst.map(({ remaining }) => remaining)).toEqual(Array(100).fill(1));
   });
 
   test("errors are errors of this file", async () => {

@@ -10,6 +10,7 @@ import { after, test } from "node:test";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { LEAST_STEPS, vectors } from "../support/builds.mjs";
+import { startRedis } from "../support/redis.mjs";
 import { compileFor, compiled, wasmModules } from "../support/wasm-parts.mjs";
 import { startMiniflare } from "./workerd.mjs";
 
@@ -71,6 +72,26 @@ for (const [name, native, ...command] of [
     const options = { maxBuffer: 1 << 26, cwd: folder };
     const { stdout } = await run(join(modules, ".bin", runtime), [...flags, program], options);
     verify(context, stdout, native);
+  });
+}
+
+for (const [name, runtime, ...flags] of [
+  ["Bun", "bun", "run"],
+  ["Deno", "deno", "run", "--allow-all", "--node-modules-dir=manual"],
+]) {
+  test(`${name} sends the checks of a busy event loop to Redis, in order`, async (context) => {
+    const redis = await startRedis();
+    context.after(() => redis.server.kill("SIGKILL"));
+    const program = join(folder, `${name}-busy.mjs`);
+    writeFileSync(program, `
+      import { shared } from "ratelimit-rs";
+      import * as busy from "../../../support/busy-loop.mjs";
+      await busy.callsOfOneKeyStayInOrder(shared, "${redis.url}");
+      await busy.checksLeaveWhileTheLoopIsBlocked(shared, "${redis.url}");
+      console.log("done");
+    `);
+    const { stdout } = await run(join(modules, ".bin", runtime), [...flags, program], { cwd: folder });
+    assert.equal(stdout, "done\n");
   });
 }
 

@@ -69,6 +69,7 @@ impl RedisBackend {
 
     /// Keeps running if the caller cancels, because a partial clear is useless.
     fn clear(&self, deadline_ms: u64) -> Answer<Reply> {
+        self.link.flush();
         let pattern = format!("{}*", self.script.prefix);
         let (address, nodes) = (self.link.address.clone(), self.link.discovery_nodes());
         let task = tokio::spawn(deferred(move || clear(address, nodes, pattern, deadline_ms)));

@@ -4,21 +4,23 @@ use crate::address::{Address, Node};
 use crate::call::{Job, RedisCall};
 use crate::router::{Router, Routes};
 use arc_swap::ArcSwap;
+use futures_util::FutureExt;
 use ratelimit_core::driver::{Health, Reply};
 use ratelimit_redis_script::{Script, ScriptRequest};
 use ratelimit_shared::catalog::{Recorder, Sample};
 use ratelimit_shared::net::{StoreTask, reply_channel, send_until_ms};
-use ratelimit_shared::{Answer, PerProcess, Times};
+use ratelimit_shared::{Answer, Batcher, PendingCheck, PerProcess, Times};
 use std::sync::Arc;
 
 pub(crate) struct Link {
     pub(crate) address: Arc<Address>,
     task: PerProcess<StoreTask<ArcSwap<Routes>, RedisCall>>,
+    batcher: PerProcess<Batcher<RedisCall>>,
 }
 
 impl Link {
     pub(crate) fn new(address: Address) -> Link {
-        Link { address: Arc::new(address), task: PerProcess::new() }
+        Link { address: Arc::new(address), task: PerProcess::new(), batcher: PerProcess::new() }
     }
 
     /// Runs the script for a Redis key.
@@ -30,15 +32,22 @@ impl Link {
         times: Times,
     ) -> Answer<Reply> {
         let (reply, replied) = reply_channel();
-        self.send(key, Job::Counters { script: script.clone(), request, reply }, times);
-        replied
+        match self.send(key, Job::Counters { script: script.clone(), request, reply }, times) {
+            Some(pending) => replied.inspect(|_| drop(pending)).boxed(),
+            None => replied,
+        }
     }
 
     /// Queues a call.
-    pub(crate) fn send(&self, key: Arc<[u8]>, job: Job, times: Times) {
+    pub(crate) fn send(&self, key: Arc<[u8]>, job: Job, times: Times) -> Option<PendingCheck> {
         let (deadline_ms, send_until_ms) = (times.deadline_ms, send_until_ms(times));
         let call = RedisCall { key, job, deadline_ms, send_until_ms, retries: 0, redirect: None };
-        self.task().send(call, |routes, calls| Router::new(routes, calls).run());
+        self.batcher().send(call, send_until_ms)
+    }
+
+    /// Passes on the checks that wait in a batch.
+    pub(crate) fn flush(&self) {
+        self.batcher().flush();
     }
 
     /// Returns the health of the server that owns a slot, or that of discovery while no server is known.
@@ -57,6 +66,13 @@ impl Link {
     /// Returns the nodes that can be queried for the topology.
     pub(crate) fn discovery_nodes(&self) -> Vec<Node> {
         self.task().state.load().discovery_nodes.clone()
+    }
+
+    fn batcher(&self) -> Arc<Batcher<RedisCall>> {
+        self.batcher.get(|| {
+            let task = self.task();
+            Batcher::new(move |call| task.send(call, |routes, calls| Router::new(routes, calls).run()))
+        })
     }
 
     fn task(&self) -> Arc<StoreTask<ArcSwap<Routes>, RedisCall>> {

@@ -1,0 +1,140 @@
+//! Hands the checks of a busy event loop to the I/O thread in batches.
+//!
+//! Waking that thread, and its write to the socket, cost more CPU time than the rest of a check. So in a turn of the loop
+//! with many checks, a new one waits for others. Its batch leaves when the first of these happens:
+//!
+//! - The batch is full.
+//! - The event loop ends its turn.
+//! - A call that may not wait is sent. It follows the batch, so all calls stay in order.
+//! - The I/O thread's timer fires, because the application has blocked its event loop.
+
+#[cfg(test)]
+mod tests;
+mod turn;
+
+pub use turn::{Turn, batched};
+
+use crate::now_ms;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::Wake;
+use std::time::Duration;
+use std::{fmt, mem};
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+/// The period of the timer. tokio rounds it up, so a check of a blocked loop can wait twice as long.
+const MAX_WAIT: Duration = Duration::from_millis(1);
+/// A call waits only if it has this long before it expires.
+const MIN_TIME_LEFT_MS: u64 = 50;
+
+/// Counts a check as pending. Drop it when the caller has read the reply.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct PendingCheck {
+    _count: Arc<()>,
+}
+
+/// The entrance to a store's task.
+#[doc(hidden)]
+pub struct Batcher<Call> {
+    deliver: Box<dyn Fn(Call) + Send + Sync>,
+    batch: Mutex<Batch<Call>>,
+    /// Has one more reference for each pending check.
+    pending: Arc<()>,
+    due: Notify,
+}
+
+struct Batch<Call> {
+    calls: Vec<Call>,
+    /// Whether the task of [`Batcher::deliver_when_due`] is running.
+    has_task: bool,
+}
+
+impl<Call: Send + 'static> Batcher<Call> {
+    /// `deliver` gets every call in the order of `send`, on any thread.
+    pub fn new(deliver: impl Fn(Call) + Send + Sync + 'static) -> Self {
+        let batch = Mutex::new(Batch { calls: Vec::new(), has_task: false });
+        Batcher { deliver: Box::new(deliver), batch, pending: Arc::default(), due: Notify::new() }
+    }
+
+    /// Delivers a call. Only within [`batched`] may it wait, and only then is it counted as pending.
+    pub fn send(self: &Arc<Self>, call: Call, send_until_ms: u64) -> Option<PendingCheck> {
+        if !turn::is_batching() {
+            self.send_now(call);
+            return None;
+        }
+        let is_lone = Arc::strong_count(&self.pending) == 1;
+        match turn::join(is_lone) {
+            Some((turn, capacity)) if capacity > 1 && send_until_ms >= now_ms() + MIN_TIME_LEFT_MS => {
+                self.add_to_batch(call, &turn, capacity);
+            }
+            _ => self.send_now(call),
+        }
+        Some(PendingCheck { _count: Arc::clone(&self.pending) })
+    }
+
+    fn send_now(&self, call: Call) {
+        let mut batch = self.lock();
+        self.deliver_all(&mut batch);
+        (self.deliver)(call);
+    }
+
+    fn add_to_batch(self: &Arc<Self>, call: Call, turn: &Turn, capacity: usize) {
+        let mut batch = self.lock();
+        batch.calls.push(call);
+        let (length, had_task) = (batch.calls.len(), mem::replace(&mut batch.has_task, true));
+        // On one core the I/O thread preempts this one, and needs the lock.
+        drop(batch);
+        if !had_task {
+            tokio::spawn(Arc::clone(self).deliver_when_due());
+        } else if length >= capacity {
+            self.due.notify_one();
+        } else if length == 1 {
+            turn.wake_at_end(Arc::clone(self).into());
+        }
+    }
+
+    /// Delivers the calls that are waiting, ahead of an operation that takes another way to the store.
+    pub fn flush(&self) {
+        self.deliver_all(&mut self.lock());
+    }
+
+    /// Runs on the I/O thread, so the store's task finds a whole batch. It ends when calls no longer wait, so that no
+    /// timer wakes an idle process.
+    async fn deliver_when_due(self: Arc<Self>) {
+        self.flush();
+        loop {
+            let has_timed_out = timeout(MAX_WAIT, self.due.notified()).await.is_err();
+            let mut batch = self.lock();
+            if has_timed_out && batch.calls.is_empty() {
+                batch.has_task = false;
+                return;
+            }
+            self.deliver_all(&mut batch);
+        }
+    }
+
+    fn deliver_all(&self, batch: &mut Batch<Call>) {
+        batch.calls.drain(..).for_each(&self.deliver);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Batch<Call>> {
+        self.batch.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The end of an event loop's turn.
+impl<Call: Send + 'static> Wake for Batcher<Call> {
+    fn wake(self: Arc<Self>) {
+        let has_calls = !self.lock().calls.is_empty();
+        if has_calls {
+            self.due.notify_one();
+        }
+    }
+}
+
+impl<Call> fmt::Debug for Batcher<Call> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Batcher")
+    }
+}
