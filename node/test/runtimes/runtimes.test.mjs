@@ -75,25 +75,20 @@ for (const [name, native, ...command] of [
   });
 }
 
-for (const [name, runtime, ...flags] of [
-  ["Bun", "bun", "run"],
-  ["Deno", "deno", "run", "--allow-all", "--node-modules-dir=manual"],
-]) {
-  test(`${name} sends the checks of a busy event loop to Redis, in order`, async (context) => {
-    const redis = await startRedis();
-    context.after(() => redis.server.kill("SIGKILL"));
-    const program = join(folder, `${name}-busy.mjs`);
-    writeFileSync(program, `
-      import { shared } from "ratelimit-rs";
-      import * as busy from "../../../support/busy-loop.mjs";
-      await busy.callsOfOneKeyStayInOrder(shared, "${redis.url}");
-      await busy.checksLeaveWhileTheLoopIsBlocked(shared, "${redis.url}");
-      console.log("done");
-    `);
-    const { stdout } = await run(join(modules, ".bin", runtime), [...flags, program], { cwd: folder });
-    assert.equal(stdout, "done\n");
-  });
-}
+// Deno uses WebAssembly, which has no I/O thread.
+test("Bun sends the checks of a busy event loop to Redis, in order", async (context) => {
+  const redis = await startRedis();
+  context.after(() => redis.server.kill("SIGKILL"));
+  const program = join(folder, "busy.mjs");
+  writeFileSync(program, `
+    import { shared } from "ratelimit-rs";
+    import * as busy from "../../../support/busy-loop.mjs";
+    await busy.callsOfOneKeyStayInOrder(shared, "${redis.url}");
+    await busy.checksLeaveWhileTheLoopIsBlocked(shared, "${redis.url}");
+    console.log("done");
+  `);
+  assert.equal((await run(join(modules, ".bin/bun"), ["run", program], { cwd: folder })).stdout, "done\n");
+});
 
 test("workerd gives the results of the vectors, and a limiter is made while the worker loads", async (context) => {
   const worker = `${PROGRAM}

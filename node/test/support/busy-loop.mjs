@@ -1,9 +1,9 @@
-// What must hold while so many checks are pending that they reach Redis in batches. It runs in Node.js, Bun and Deno.
+// What must hold while so many checks are pending that they reach Redis in batches. It runs in Node.js and Bun.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { deadlineMs } from "./time.mjs";
 
-const BUSY = 100;
+export const BUSY = 100;
 
 /** Starts enough checks that later ones wait in a batch. */
 const keepBusy = (limiter, round) => Array.from({ length: BUSY }, (_, number) => limiter.check(`${round}:${number}`));
@@ -30,4 +30,12 @@ export async function checksLeaveWhileTheLoopIsBlocked(shared, store) {
     }
     assert.ok((await Promise.all(checks)).every(({ allowed, degraded }) => allowed && !degraded));
   }
+}
+
+/** Ends the process with checks in a batch. Each of the `BUSY` takes a permit of the key "ada" under this name. */
+export async function exitWithChecksPending(shared, store, name) {
+  const limiter = shared("sliding 9999/day", { name, store, deadlineMs });
+  await Promise.all(keepBusy(limiter, 0));
+  for (let number = 0; number < BUSY; number++) void limiter.check("ada");
+  process.exit(0);
 }

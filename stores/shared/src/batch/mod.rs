@@ -6,7 +6,7 @@
 //! - The batch is full.
 //! - The event loop ends its turn.
 //! - A call that may not wait is sent. It follows the batch, so all calls stay in order.
-//! - The I/O thread's timer fires, because the application has blocked its event loop.
+//! - The I/O thread's timer fires, because the application has blocked its event loop, or is exiting.
 
 #[cfg(test)]
 mod tests;
@@ -15,6 +15,7 @@ mod turn;
 pub use turn::{Turn, batched};
 
 use crate::now_ms;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Wake;
 use std::time::Duration;
@@ -26,6 +27,15 @@ use tokio::time::timeout;
 const MAX_WAIT: Duration = Duration::from_millis(1);
 /// A call waits only if it has this long before it expires.
 const MIN_TIME_LEFT_MS: u64 = 50;
+
+/// How many tasks of [`Batcher::deliver_when_due`] are running in this process.
+static TASKS: AtomicUsize = AtomicUsize::new(0);
+
+/// Returns whether a check may still wait in a batch. Once this is false, the I/O thread has had time to write the last one.
+#[doc(hidden)]
+pub fn has_batches() -> bool {
+    TASKS.load(Ordering::Relaxed) > 0
+}
 
 /// Counts a check as pending. Drop it when the caller has read the reply.
 #[doc(hidden)]
@@ -86,6 +96,7 @@ impl<Call: Send + 'static> Batcher<Call> {
         // On one core the I/O thread preempts this one, and needs the lock.
         drop(batch);
         if !had_task {
+            TASKS.fetch_add(1, Ordering::Relaxed);
             tokio::spawn(Arc::clone(self).deliver_when_due());
         } else if length >= capacity {
             self.due.notify_one();
@@ -108,6 +119,7 @@ impl<Call: Send + 'static> Batcher<Call> {
             let mut batch = self.lock();
             if has_timed_out && batch.calls.is_empty() {
                 batch.has_task = false;
+                TASKS.fetch_sub(1, Ordering::Relaxed);
                 return;
             }
             self.deliver_all(&mut batch);
