@@ -33,7 +33,10 @@ impl Zstd {
             match self.frame.init(&mut self.packed) {
                 Ok(()) => return Ok(true),
                 Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame { length, .. })) => {
-                    io::copy(&mut self.packed.by_ref().take(length.into()), &mut io::sink())?;
+                    let skipped = io::copy(&mut self.packed.by_ref().take(length.into()), &mut io::sink())?;
+                    if skipped < length.into() {
+                        return Err(io::ErrorKind::UnexpectedEof.into());
+                    }
                 }
                 Err(error) => return Err(io::Error::new(io::ErrorKind::InvalidData, error)),
             }
@@ -78,5 +81,6 @@ mod tests {
         let packed = [skipped.clone(), frame("one\n"), skipped, frame(""), frame(&long)].concat();
         assert_eq!(unpacked(packed.clone()).unwrap(), format!("one\n{long}"));
         assert!(unpacked(packed[..packed.len() - 9].to_vec()).is_err(), "a file that ends too early is an error");
+        assert!(unpacked(packed[..10].to_vec()).is_err(), "also within a frame to skip");
     }
 }
