@@ -5,20 +5,26 @@
 use super::listed_key::quoted;
 use ratelimit_core::http::{credential_key, header_key};
 
-const SCHEMES: [&str; 2] = ["Bearer", "Basic"];
+/// `key list` cannot help to find such a key: with a digest it is too long to be stored as text.
+const PER_ROUTE: &str =
+    "If the limit is per route, give the route as the key's first part. key list cannot show that key.";
 
-/// Returns the scheme that a part of a key begins with. HTTP ignores its case.
-fn scheme(part: &str) -> Option<&'static str> {
-    let (word, _) = part.trim_start().split_once(' ')?;
-    SCHEMES.into_iter().find(|scheme| scheme.eq_ignore_ascii_case(word))
+fn is_bearer(word: &str) -> bool {
+    word.eq_ignore_ascii_case("Bearer")
 }
 
-/// Joins each scheme and its token, which the shell passes as two parts if the quotes are missing.
+/// Returns the scheme that a part of a key begins with. "Basic" is also a common word, so it must have that case.
+fn scheme(part: &str) -> Option<&str> {
+    let (word, _) = part.trim_start().split_once(' ')?;
+    (is_bearer(word) || word == "Basic").then_some(word)
+}
+
+/// Joins "Bearer" and its token, which the shell passes as two parts if the quotes are missing.
 fn rejoined(parts: &[String]) -> Vec<String> {
     let mut joined: Vec<String> = Vec::new();
     for part in parts {
         match joined.last_mut() {
-            Some(last) if SCHEMES.contains(&last.as_str()) => *last += &format!(" {part}"),
+            Some(last) if is_bearer(last) => *last += &format!(" {part}"),
             _ => joined.push(part.clone()),
         }
     }
@@ -36,16 +42,19 @@ pub(super) fn with_hashed_tokens(parts: &[String]) -> Option<Vec<String>> {
     (hashed != parts).then_some(hashed)
 }
 
-/// Returns the keys that middleware may count instead. A cookie has no scheme, so any part can be a credential.
+/// Returns the keys that middleware may count instead. A cookie has no scheme, and a leak report often omits
+/// that of a token, so any part can be a credential.
 pub(super) fn hashed_keys(parts: &[String]) -> Vec<Vec<String>> {
     let mut keys = Vec::from_iter(with_hashed_tokens(parts));
     let parts = rejoined(parts);
     let base = keys.first().unwrap_or(&parts).clone();
     for (at, part) in parts.iter().enumerate() {
         if scheme(part).is_none() {
-            let mut key = base.clone();
-            key[at] = digest(part);
-            keys.push(key);
+            for value in [part.clone(), format!("Bearer {part}")] {
+                let mut key = base.clone();
+                key[at] = digest(&value);
+                keys.push(key);
+            }
         }
     }
     keys
@@ -53,7 +62,7 @@ pub(super) fn hashed_keys(parts: &[String]) -> Vec<Vec<String>> {
 
 /// Returns the parts of a key for a report, without the token after a scheme.
 pub(super) fn masked(parts: &[String]) -> Vec<String> {
-    let mask = |part: String| scheme(&part).map_or(part, |scheme| format!("{scheme} ***"));
+    let mask = |part: String| scheme(&part).map(|scheme| format!("{scheme} ***")).unwrap_or(part);
     rejoined(parts).into_iter().map(mask).collect()
 }
 
@@ -70,7 +79,7 @@ pub(super) fn refusal(problem: &str, hashed_key: &[String]) -> String {
 /// Returns a line for a token that was not found in either form, and nothing for any other key.
 pub(super) fn unused_note(parts: &[String]) -> String {
     let Some(hashed_key) = with_hashed_tokens(parts) else { return String::new() };
-    format!("The key's SHA-256 has no counts either: {}\n", arguments(&hashed_key))
+    format!("The key's SHA-256 has no counts either: {}\n{PER_ROUTE}\n", arguments(&hashed_key))
 }
 
 fn arguments(parts: &[String]) -> String {

@@ -34,5 +34,5 @@ def test_the_digest_that_show_prints_blocks_the_client(own_redis: Redis, tmp_pat
     shown = cli(SECTION.inline("ratelimit key show"))
     assert "1 used" in shown
     (digest,) = re.findall(r"\b[0-9a-f]{64}\b", shown)
-    cli(f"ratelimit {SECTION.inline('key block')} {digest} --name api")
+    cli(SECTION.inline("ratelimit key block").replace("DIGEST", digest))
     assert [status(b"TOKEN"), status(b"other")] == [429, 200]

@@ -54,6 +54,7 @@ fn a_leaked_credential_is_found_and_blocked_by_its_digest(url: &str) {
         assert!(ok(url, &["key", "show", "GET /a", value]).starts_with(&format!("GET /a, {key} (")));
         refuses(url, &["GET /a", value], &format!("'GET /a' {key}"));
     }
+    refuses(url, &["hidden"], &digest(TOKEN));
     // The list has no secret either.
     assert!(ok(url, &words("list", &[])).starts_with("api: 4 keys in use, 2 blocked"));
 }
@@ -89,13 +90,14 @@ mod in_a_directory {
         for value in [TOKEN, "Basic hidden", "bearer hidden"] {
             refuses(url, &[value], &digest(value));
             for show in [vec!["key", "show", value], words("show", &[value])] {
-                assert!(ok(url, &show).contains(&format!("SHA-256 has no counts either: {}\n", digest(value))));
+                let note = format!("SHA-256 has no counts either: {}\nIf the limit is per route, ", digest(value));
+                assert!(ok(url, &show).contains(&note));
             }
         }
         refuses(url, &["Bearer", "hidden"], &digest(TOKEN));
         refuses(url, &["/a", TOKEN], &format!("/a {}", digest(TOKEN)));
         assert!(ok(url, &words("list", &[])).starts_with("api: 0 keys in use"));
-        for parts in [&["Bearer"][..], &["Basically ada"], &["basic", "ada"]] {
+        for parts in [&["Bearer"][..], &["Basically ada"], &["Basic", "ada"], &["basic cable"]] {
             ok(url, &words("block", parts));
         }
     }
@@ -108,7 +110,7 @@ mod in_a_directory {
         let is_blocked = || api.peek(TOKEN).wait().unwrap().blocked;
         assert!(ok(url, &words("block", &[TOKEN, "--force"])).starts_with("Bearer *** in api: blocked"));
         assert!(is_blocked());
-        fails(url, &words("block", &[TOKEN]), 2);
+        assert!(fails(url, &words("block", &[TOKEN]), 2).contains("KEY is already blocked"));
         let text = ok(url, &["key", "show", TOKEN]);
         assert!(text.contains("SHA-256) in api: not blocked") && text.contains("*** in api: blocked"), "{text}");
         ok(url, &words("reset", &[TOKEN]));
