@@ -1,4 +1,4 @@
-"""Builds, measures, and writes the pages' tables, the chart and the README's table: `measure.py [--build] [PART...]`.
+"""Builds, measures, and writes the pages' tables and the chart: `measure.py [--build] [PART...]`.
 
 BUILD=no uses what was built before. ROUNDS sets the number of rounds. All rounds, also the rejected ones, are in
 target/bench/PART.tsv.
@@ -104,6 +104,11 @@ PARTS = {
         "build-wheel build-npm-link",
         "Python limits floodgate-rs Node.js rolling-rate-limiter fast-ratelimit Rust",
     ),
+    "with-redis": Part(
+        ['python benches/with_redis.py "$REDIS_URL"'],
+        "build-wheel build-npm-link",
+        "Redis ioredis @fastify/rate-limit express-rate-limit hono-rate-limiter slowapi flask-limiter",
+    ),
     "requests": Part(
         ["python benches/python/web.py", "node benches/javascript/web.mjs", f"taskset -c 1 {RUST} http"],
         "build-wheel build-npm-link",
@@ -115,12 +120,8 @@ PARTS = {
         "fastapi slowapi flask-limiter express-rate-limit @fastify/rate-limit hono-rate-limiter",
     ),
     "stores": Part(
-        [
-            f'{RUST} stores "$REDIS_URL" "$FOLDER"',
-            'python benches/python/in_redis.py "$REDIS_URL"',
-            f'{STORES} redis-client "$REDIS_URL"',
-        ],
-        "build-wheel build-npm-link",
+        [f'{RUST} stores "$REDIS_URL" "$FOLDER"', 'python benches/python/in_redis.py "$REDIS_URL"'],
+        "build-wheel",
         "Redis",
     ),
     "redis": Part([f'{STORES} redis-server "$REDIS_SOCKET_URL"'], "build-npm-link", "Redis ioredis redis-gcra"),
@@ -187,10 +188,6 @@ def main(arguments: list[str]) -> None:
         path = f"{VARIABLES['BIN']}:{recipes.environment()['PATH']}"
         os.environ.update(VARIABLES, PATH=path, PYTHONPATH=str(ROOT / "benches"))
         failed |= page.update(page.PAGES, [part for part in parts if part not in failed], measure)
-        try:
-            page.write(ROOT / "README.md", "headlines", page.headlines(page.read_pages()))
-        except ValueError as error:
-            failed["the README"] = str(error)
         if subprocess.run(["python3", ROOT / "benches/chart.py", ROOT / "docs/performance.svg"]).returncode:
             failed["the chart"] = "see above"
     sys.exit("\n".join(f"FAILED, and left as it was: {part}: {reason}" for part, reason in failed.items()) or 0)

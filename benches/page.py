@@ -1,11 +1,12 @@
-"""Writes the tables of docs/performance.md and benches/README.md, and the figures that the project's README quotes.
+"""Writes the tables of docs/performance.md and benches/README.md, and reads the figures that the chart shows.
 
 Every benchmark program prints one line for each round, with tabs between five fields:
 
     WHAT  BESIDE  UNIT  OURS  THEIRS
 
 The unit is `s`, `/s` or `B`. For a figure that is compared with nothing, BESIDE and THEIRS are empty. If the variable
-ROWS is not empty, the program measures only the rows in it: each of its lines is WHAT, a tab, and BESIDE.
+ROWS is not empty, the program measures only the rows in it: each of its lines is WHAT, a tab, and BESIDE. Rows
+that share their turns are all printed if one of them is asked for, and replace the earlier ones together.
 """
 
 import math
@@ -31,15 +32,17 @@ MIN_ROUNDS = 5
 # Even an idle virtual machine changes its speed for seconds at a time, and a table needs all of its rows.
 ATTEMPTS = 15
 
-# The rows of the README's table and of the chart: a label, and the row in PAGES. Each is beside a well-known
-# library that does the same job. Rust's and Fastify's are not our best cases. The README names their workloads.
+# The rows of the chart: a label, and the row in PAGES. Each is beside a well-known library that does the same job, or
+# beside the fastest one that we know. The README names their workloads.
 HEADLINES = [
     ("Python check", "traffic", "Python", "limits, moving window"),
+    ("Python check", "traffic", "Python", "floodgate-rs, fixed window"),
     ("Node.js check", "traffic", "Node.js", "rolling-rate-limiter"),
+    ("Node.js check", "traffic", "Node.js", "fast-ratelimit, fixed window"),
     ("Rust token bucket", "memory", "Rust, token bucket", "governor"),
-    ("FastAPI request", "requests", "FastAPI", "slowapi"),
-    ("Fastify request", "requests", "Fastify", "@fastify/rate-limit"),
-    ("Redis server CPU", "redis", "fixed window", "rate-limiter-flexible"),
+    ("FastAPI request with Redis", "with-redis", "FastAPI, 64 connections", "slowapi"),
+    ("Fastify request with Redis", "with-redis", "Fastify, 64 connections", "@fastify/rate-limit"),
+    ("CPU time of Redis, fixed window", "redis", "fixed window", "rate-limiter-flexible"),
     ("Worker cold start", "edge", "Hono, cold start", "hono-rate-limiter"),
 ]
 
@@ -113,8 +116,7 @@ def steady_rows(run: Callable[[str], str]) -> list[Row]:
         reason = "; ".join(f"the quartiles of {row} differ by {row.spread() - 1:.0%}" for row in noisy.values())
         if attempt < ATTEMPTS:
             print(f"Measuring again: {reason}", flush=True)
-            again = parse(run("\n".join(noisy)))
-            rows |= {name: again[name] for name in noisy}
+            rows |= parse(run("\n".join(noisy)))
     raise NoisyError(f"after {ATTEMPTS} attempts, {reason}. Measure on an idle machine")
 
 
@@ -143,17 +145,13 @@ def read_pages() -> str:
     return "".join(file.read_text(encoding="utf-8") for file in PAGES)
 
 
-def headlines(text: str) -> str:
-    """Returns the README's table for the pages' text, with the machines of the parts that it quotes."""
-    # A phone has no room for a fourth column.
-    lines = ["| our time | ratio | compared with |", "|---|--:|---|"]
-    machines = []
-    for label, part, what, beside in HEADLINES:
-        quotient, ours, _ = figures(text, part, what, beside)
-        lines.append(f"| {label}: {ours.replace(' ', '&nbsp;')} | {quotient} | {beside} |")
-        caption = find(text, part)[0].strip().splitlines()[-1]
-        machines.append(caption.partition(": ")[0])
-    return "\n".join([*lines, "", f"Measured on {' and '.join(dict.fromkeys(machines))}."])
+def comparison(quotient: str, beside: str) -> str:
+    """Returns the label of a bar, for the ratio of our time to theirs as the page states it."""
+    value, library = float(quotient), beside.partition(",")[0]
+    factor = ratio(max(value, 1 / value))
+    if factor == "1.0":
+        return f"as fast as {library}"
+    return f"{factor}\N{MULTIPLICATION SIGN} {'faster' if value < 1 else 'slower'} than {library}"
 
 
 def write(file: Path, part: str, content: str) -> None:

@@ -11,7 +11,8 @@ bench-build: ## Only build what they need
 bench-traffic: ## A sliding window in memory, under the traffic of simulated clients
 bench-memory: ## A check in memory in each language, and start-up time
 bench-stress: ## A sliding window in memory whose logs are all long
-bench-requests: ## A whole request through middleware
+bench-with-redis: ## A whole request to a real server that counts in Redis
+bench-requests: ## A whole request through middleware that counts in memory
 bench-large: ## Allowed and denied requests in applications with 500 routes
 bench-stores: ## Latency and throughput of the file store, a cluster and Redis
 bench-redis: ## The Redis server's CPU time

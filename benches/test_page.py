@@ -1,4 +1,4 @@
-"""Tests what writes docs/performance.md, benches/README.md and the project README's figures."""
+"""Tests what writes docs/performance.md, benches/README.md and the chart."""
 
 import io
 import re
@@ -94,6 +94,10 @@ class Rows(unittest.TestCase):
         )
         self.assertEqual(program.asked, ["", "a\tpeer\nc\tpeer", "a\tpeer"])
 
+    def test_rows_that_share_their_turns_are_replaced_together(self) -> None:
+        program = Program(rounds("a", NOISY) + rounds("b", [2] * 5), rounds("a", [1] * 5) + rounds("b", [3] * 5))
+        self.assertEqual([line[:17] for line in program.lines()], ["| a | peer | 0.01", "| b | peer | 0.03"])
+
     def test_a_row_that_stays_noisy_fails_by_name(self) -> None:
         noisy = [rounds("good", FLAT) + rounds("bad", NOISY)] * 14
         self.assertEqual(len(Program(*noisy, rounds("bad", FLAT)).lines()), 2)
@@ -148,17 +152,15 @@ class Page(unittest.TestCase):
 
     def test_the_chart_shows_the_ratios_of_the_page(self) -> None:
         picture = (HERE.parent / "docs/performance.svg").read_text(encoding="utf-8")
-        shown = re.findall(r"<!-- .+: ([\d.]+) \N{MULTIPLICATION SIGN}", picture)
-        self.assertEqual(shown, [page.figures(PAGE + MORE, *row)[0] for _, *row in page.HEADLINES])
+        shown = re.findall(r"<!-- (.+ (?:than|as) .+) -->", picture)
+        labels = [page.comparison(page.figures(PAGE + MORE, *row)[0], row[-1]) for _, *row in page.HEADLINES]
+        self.assertEqual(shown, labels)
+
+    def test_a_label_says_which_side_is_faster(self) -> None:
+        labels = [page.comparison(ratio, "limits, moving window") for ratio in ("0.030", "0.99", "1.0", "1.1")]
+        times = "\N{MULTIPLICATION SIGN}"
+        expected = [f"33{times} faster than", "as fast as", "as fast as", f"1.1{times} slower than"]
+        self.assertEqual(labels, [f"{words} limits" for words in expected])
 
     def test_all_tables_come_from_one_machine(self) -> None:
         self.assertEqual(len(set(re.findall(r"(?m)^(\d+ cores of .*?), Linux", PAGE + MORE))), 1)
-
-    def test_the_readme_has_the_figures_and_the_machine_of_the_page(self) -> None:
-        readme = (HERE.parent / "README.md").read_text(encoding="utf-8")
-        self.assertEqual(page.find(readme, "headlines")[0].strip(), page.headlines(page.read_pages()))
-
-    def test_the_readme_names_each_machine_that_it_quotes(self) -> None:
-        text = re.sub(r"(?m)^\d+ cores of .*?: ", "A: ", PAGE + MORE)
-        self.assertTrue(page.headlines(text).endswith("\nMeasured on A."))
-        self.assertTrue(page.headlines(text.replace("\nA: ", "\nB: ", 1)).endswith("\nMeasured on B and A."))

@@ -6,13 +6,16 @@ export const isWanted = (what, beside) => !process.env.ROWS || process.env.ROWS.
 export const report = (what, beside, unit, ours, theirs) => console.log([what, beside, unit, ours, theirs].join("\t"));
 
 /**
- * Returns the mean result of our side and theirs. A side takes one turn, and returns the seconds for one call. Short turns
- * spread other load over both.
+ * Returns the mean result of each side. A side takes one turn, and returns the seconds for one call. Short turns spread
+ * other load over all of them.
  */
 export async function round(sides, turns) {
-  const seconds = [0, 0];
+  const seconds = sides.map(() => 0);
   for (let turn = 0; turn < turns; turn++) {
-    for (const side of [turn % 2, 1 - (turn % 2)]) seconds[side] += (await sides[side]()) / turns;
+    for (let place = 0; place < sides.length; place++) {
+      const side = (turn + place) % sides.length;
+      seconds[side] += (await sides[side]()) / turns;
+    }
   }
   return seconds;
 }

@@ -1,7 +1,7 @@
-// One row of a table: checks in a store, beside a peer.
+// Rows of a table: checks in a store, beside a peer.
 import assert from "node:assert";
 import { shared } from "ratelimit-rs";
-import { compare } from "./rounds.mjs";
+import { isWanted, ROUNDS, report, round } from "./rounds.mjs";
 
 const PEER = "rate-limiter-flexible";
 const FIXED = "1000000000/hour";
@@ -25,22 +25,36 @@ function side(check, { calls, inFlight = 64, keys = KEYS, clock = elapsed }) {
   };
 }
 
-let rows = 0;
+let names = 0;
 
-/** `peer` takes a name for its counters, and resolves to its limiter. */
-export function row(what, { policy = FIXED, store, beside = PEER, peer, ...load }) {
-  return compare(what, beside, TURNS, async () => {
-    const name = `bench${rows++}`;
-    const [ours, theirs] = [shared(policy, { name, store }), await peer(name)];
-    await ours.ready(30_000);
-    const check = async (key) => {
-      const { allowed, degraded } = await ours.check(key);
-      assert(allowed && !degraded, "the store did not allow a call");
-    };
-    const checks = [check, (key) => theirs.consume(key)];
-    const keys = load.keys ?? KEYS;
-    // Every key is stored before the first turn.
-    for (const each of checks) await side(each, { calls: keys, keys })();
-    return checks.map((each) => side(each, load));
-  });
+async function ourCheck(policy, store) {
+  const ours = shared(policy, { name: `bench${names++}`, store });
+  await ours.ready(30_000);
+  return async (key) => {
+    const { allowed, degraded } = await ours.check(key);
+    assert(allowed && !degraded, "the store did not allow a call");
+  };
 }
+
+/**
+ * Measures a row for each of our `stores`, by its label. They share their turns and the peer's figure, so that their
+ * ratios can be compared. `peer` takes a name for its counters, and resolves to its limiter.
+ */
+export async function rows(stores, { policy = FIXED, beside = PEER, peer, ...load }) {
+  const labels = Object.keys(stores);
+  if (!labels.some((what) => isWanted(what, beside))) return;
+  const ours = await Promise.all(Object.values(stores).map((store) => ourCheck(policy, store)));
+  const theirs = await peer(`bench${names++}`);
+  const checks = [...ours, (key) => theirs.consume(key)];
+  const keys = load.keys ?? KEYS;
+  // Every key is stored before the first turn.
+  for (const each of checks) await side(each, { calls: keys, keys })();
+  const sides = checks.map((each) => side(each, load));
+  await round(sides, TURNS);
+  for (let number = 0; number < ROUNDS; number++) {
+    const seconds = await round(sides, TURNS);
+    for (const [index, what] of labels.entries()) report(what, beside, "s", seconds[index], seconds.at(-1));
+  }
+}
+
+export const row = (what, options) => rows({ [what]: options.store }, options);

@@ -1,4 +1,4 @@
-// Checks in a store, beside a peer: `node stores.mjs redis-server | redis-client | postgres URL`.
+// Checks in a store, beside a peer: `node stores.mjs redis-server | postgres URL`.
 import Redis from "ioredis";
 import assert from "node:assert";
 import { execFileSync } from "node:child_process";
@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import pg from "pg";
 import flexible from "rate-limiter-flexible";
 import redisGcra from "redis-gcra";
-import { PEERS_LIMIT, row } from "./store-row.mjs";
+import { PEERS_LIMIT, row, rows } from "./store-row.mjs";
 
 function redisPeer(store) {
   const storeClient = new Redis(store.replace("unix://", ""), { enableAutoPipelining: true });
@@ -54,16 +54,12 @@ const benchmarks = {
     const [, pid] = /process_id:(\d+)/.exec(await storeClient.info("server"));
     const clock = () => Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[0]) / 1e9;
     const common = { store, peer, clock, calls: 2500 };
-    await row("fixed window", common);
-    await row("fixed window, `join_keys=true`", { ...common, store: withParameter(store, "join_keys=true") });
+    await rows({ "fixed window": store, "fixed window, `join_keys=true`": withParameter(store, "join_keys=true") }, common);
     await row("token bucket", { ...common, policy: "bucket 1000000 + 1/minute", beside: "redis-gcra", peer: bucketPeer(storeClient) });
     await row("sliding window", { ...common, policy: "sliding 1000/minute" });
     // A reply costs the server more if it wakes another core, so the scheduler must not choose differently for each side.
     for (const [core, id] of [pid, process.pid].entries()) execFileSync("taskset", ["-apc", `${core}`, `${id}`]);
     await row("fixed window, sequential", { ...common, inFlight: 1, calls: 500 });
-  },
-  async "redis-client"(store) {
-    await row("Redis, Node.js, 64 in flight", { store, peer: redisPeer(store).peer, calls: 2500 });
   },
   async postgres(store) {
     const common = { store, peer: postgresPeer(store, "off"), calls: 640 };

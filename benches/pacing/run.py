@@ -3,7 +3,7 @@
 It starts Redis and the mocks on loopback, prints a table, and fails if a paced client misses a target. Run it with the
 Python of the tests, after `RELEASE=yes python3 scripts/run.py
 build-venv-all build-wheel build-npm build-packaging`.
-docs/performance.md gives the range of each column.
+benches/README.md gives the range of each column.
 """
 
 import itertools

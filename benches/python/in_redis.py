@@ -1,61 +1,33 @@
-"""Time per check in Redis from 64 asyncio tasks or one thread, beside `limits`: `in_redis.py REDIS_URL`."""
+"""Time per check in Redis from one thread, beside `limits`: `in_redis.py REDIS_URL`."""
 
-import asyncio
 import os
 import sys
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from functools import partial
 from statistics import fmean
 
 import limits
 import ratelimit
 import redis
-from limits.aio.storage import RedisStorage
-from limits.aio.strategies import FixedWindowRateLimiter
 
 from rounds import Side, compare
 
-TASKS, CALLS, SEQUENTIAL_CALLS = 64, 2_000, 500
+CALLS = 500
 PAUSED_CALLS, PAUSE_S = 25, 0.005
 LIMIT = "4000000000/hour"
-KEYS = [f"user:{number % 1000}" for number in range(CALLS)]
-LOOP = asyncio.new_event_loop()
+KEYS = [f"user:{number}" for number in range(CALLS)]
 WITH_HEADERS = "limits, with header values"
 
 Call = Callable[[str], object]
 
 
-def side(call: Callable[[str], Awaitable[object]]) -> Side:
-    async def task(first: int) -> None:
-        for key in KEYS[first::TASKS]:
-            await call(key)
-
-    async def run() -> float:
-        start = time.perf_counter()
-        await asyncio.gather(*map(task, range(TASKS)))
-        return (time.perf_counter() - start) / CALLS
-
-    return lambda: LOOP.run_until_complete(run())
-
-
-def sides(url: str) -> tuple[Side, Side]:
-    ours = ratelimit.shared(LIMIT, name="bench", store=url)
-    ours.ready()
-    theirs, limit = FixedWindowRateLimiter(RedisStorage(f"async+{url}", implementation="redispy")), limits.parse(LIMIT)
-
-    async def check(key: str) -> None:
-        assert not (await ours.acheck(key)).degraded, "Redis did not decide"
-
-    return side(check), side(lambda key: theirs.hit(limit, key))
-
-
-def sequential_side(call: Call, clock: Callable[[], float] = time.perf_counter) -> Side:
+def sequential_side(call: Call) -> Side:
     def run() -> float:
-        start = clock()
-        for key in KEYS[:SEQUENTIAL_CALLS]:
+        start = time.perf_counter()
+        for key in KEYS:
             call(key)
-        return (clock() - start) / SEQUENTIAL_CALLS
+        return (time.perf_counter() - start) / CALLS
 
     return run
 
@@ -100,14 +72,9 @@ def main(url: str) -> None:
     def synchronous(what: str, beside: str, side_of: Callable[[Call], Side] = sequential_side) -> None:
         compare(what, beside, 8, partial(sequential_sides, url, beside, side_of))
 
-    compare("Redis, Python, 64 in flight", "limits", 4, partial(sides, url))
     synchronous("Redis, Python, synchronous", "limits")
     synchronous("Redis, Python, synchronous", WITH_HEADERS)
     synchronous("Redis, Python, synchronous, 5 ms between calls", "limits", paused_side)
-    # The process's clock includes our I/O thread.
-    cpu_side = partial(sequential_side, clock=time.process_time)
-    synchronous("Redis, Python, synchronous, client CPU time", "limits", cpu_side)
-    synchronous("Redis, Python, synchronous, client CPU time", WITH_HEADERS, cpu_side)
     pin_to_one_core(url)
     synchronous("Redis, Python, synchronous, on one core", "limits")
 
