@@ -5,7 +5,7 @@ import { on, once } from "node:events";
 import { connect } from "node:net";
 
 // Pipelined requests share their system calls, whose cost varies more than the middleware's.
-export const PIPELINED = 32;
+const PIPELINED = 32;
 
 /** Runs in the server's process: reports the port, and replies to each message with the CPU time in seconds. */
 export async function serve(server) {

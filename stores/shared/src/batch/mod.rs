@@ -25,7 +25,7 @@ use tokio::time::timeout;
 
 /// The period of the timer. tokio rounds it up, so a check of a blocked loop can wait twice as long.
 const MAX_WAIT: Duration = Duration::from_millis(1);
-/// A call waits only if it has this long before it expires.
+/// A call waits only if it has at least this long before it expires.
 const MIN_TIME_LEFT_MS: u64 = 50;
 
 /// How many tasks of [`Batcher::deliver_when_due`] are running in this process.
@@ -44,7 +44,7 @@ pub struct PendingCheck {
     _count: Arc<()>,
 }
 
-/// The entrance to a store's task.
+/// Passes calls to a store's task, at once or in batches.
 #[doc(hidden)]
 pub struct Batcher<Call> {
     deliver: Box<dyn Fn(Call) + Send + Sync>,
@@ -105,7 +105,7 @@ impl<Call: Send + 'static> Batcher<Call> {
         }
     }
 
-    /// Delivers the calls that are waiting, ahead of an operation that takes another way to the store.
+    /// Delivers the calls that are waiting, ahead of an operation that uses its own connection.
     pub fn flush(&self) {
         self.deliver_all(&mut self.lock());
     }
