@@ -172,7 +172,9 @@ REST = {
     "test-javascript-slow": Step(node_test("slow"), "build-npm"),
     "test-python-web": Step(pytest(PYTHON_WEB), "build-wheel build-venv-all", wants="redis-server curl"),
     "test-python-slow": Step(
-        pytest("-m 'slow and not postgres'"), "build-wheel build-venv-all build-older", wants="redis-server"
+        pytest("-m 'slow and not postgres'"),
+        "build-wheel build-venv-all build-older build-packaging",
+        wants="redis-server",
     ),
     "test-python-postgres": Step(
         pytest("-m postgres"), "build-wheel build-venv-all", "postgresql pgbouncer redis-server openssl"
