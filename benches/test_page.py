@@ -156,6 +156,11 @@ class Page(unittest.TestCase):
         labels = [page.comparison(page.figures(PAGE + MORE, *row)[0], row[-1]) for _, *row in page.HEADLINES]
         self.assertEqual(shown, labels)
 
+    def test_the_readme_opens_with_the_figures_of_the_page(self) -> None:
+        readme = (HERE.parent / "README.md").read_text(encoding="utf-8")
+        ratio, ours, _ = page.figures(PAGE, "traffic", "Python", "limits, moving window")
+        self.assertIn(f"takes {ours} in Python, [{page.ratio(1 / float(ratio))} times faster]", readme)
+
     def test_a_label_says_which_side_is_faster(self) -> None:
         labels = [page.comparison(ratio, "limits, moving window") for ratio in ("0.030", "0.99", "1.0", "1.1")]
         times = "\N{MULTIPLICATION SIGN}"
