@@ -1,0 +1,80 @@
+"""Sends webhooks with Celery, at a limited rate for each host. A busy host does not hold up the others.
+
+Two limiters share the work. `turns` gives each task a start time, so that the backlog occupies no worker process.
+`calls` enforces the limit, also when tasks run late, twice or again after a failure.
+docs/guides/job-queues.md shows how to run it.
+"""
+
+import os
+import time
+
+import httpx
+from celery import Celery, Task
+from celery.exceptions import Ignore, Reject
+from kombu.exceptions import OperationalError
+
+import ratelimit
+from ratelimit.httpx import PacedTransport
+
+REDIS = os.environ.get("REDIS_URL", "redis://localhost:6379")
+PER_SECOND = 20
+POLICY = f"bucket 2 + {PER_SECOND}/second"
+GRACE_S = 0.25
+# Workers hold the waiting tasks. If one is killed or the broker restarts, they return only after this long.
+VISIBILITY_TIMEOUT_S = 900
+# Keep this below the visibility timeout, after which the broker delivers a waiting task a second time.
+MAX_COUNTDOWN_S = 600
+
+app = Celery("webhooks", broker=REDIS)
+app.conf.broker_transport_options = {"visibility_timeout": VISIBILITY_TIMEOUT_S}
+turns = ratelimit.shared(POLICY, name="turns", store=REDIS)
+calls = ratelimit.shared(POLICY, name="calls", store=REDIS, on_store_error="deny")
+
+
+def key_of(url: str | httpx.URL) -> str:
+    """Webhooks with the same key share a limit."""
+    return httpx.URL(url).netloc.decode()
+
+
+def paced_client(timeout_s: float) -> httpx.Client:
+    return httpx.Client(transport=PacedTransport(calls, key=lambda request: key_of(request.url), timeout=timeout_s))
+
+
+# Timers are inexact, so a punctual task may wait briefly. If overdue tasks did, they would occupy all workers.
+punctual = paced_client(GRACE_S)
+overdue = paced_client(0)
+
+
+def book_turn(url: str) -> float:
+    """Returns the time of the key's next free turn, and takes that turn."""
+    # The charge becomes debt. `reset_after` is the wait for the next turn, and this task has the one before.
+    booked = turns.charge(key_of(url), 1)
+    return time.time() + max(0, booked.reset_after - 1 / PER_SECOND)
+
+
+def countdown(due_at_s: float) -> float:
+    return min(max(0, due_at_s - time.time()), MAX_COUNTDOWN_S)
+
+
+def enqueue(url: str, body: str) -> None:
+    due_at_s = book_turn(url)
+    deliver.apply_async((url, body, due_at_s), countdown=countdown(due_at_s))
+
+
+@app.task(bind=True, acks_late=True, autoretry_for=(httpx.HTTPError,), retry_backoff=True, max_retries=5)
+def deliver(self: "Task[[str, str, float], None]", url: str, body: str, due_at_s: float) -> None:
+    late_s = time.time() - due_at_s
+    if late_s > -GRACE_S:  # Otherwise its turn is more than one countdown away.
+        client = punctual if late_s < GRACE_S else overdue
+        try:
+            client.post(url, content=body).raise_for_status()
+            return
+        except ratelimit.RateLimited as denial:
+            if denial.decision.blocked:  # The host has asked for a pause, so its turns must begin after that.
+                turns.block(key_of(url), ms=denial.decision.retry_after_ms or 1)
+            due_at_s = book_turn(url)
+    try:  # Unlike `self.retry`, this does not count toward `max_retries`.
+        self.signature_from_request(args=(url, body, due_at_s), countdown=countdown(due_at_s)).apply_async()
+    except OperationalError as error:  # The broker is down.
+        raise Reject(error, requeue=True) from error
+    raise Ignore
