@@ -1,19 +1,25 @@
-// An LLM gateway that limits each customer's tokens per month, requests per minute and open streams.
-// docs/guides/ai.md explains it, and has the same program for FastAPI.
+// An LLM gateway that streams chat completions to OpenAI's SDKs. It limits each customer's tokens per minute and per
+// month, requests per minute and open streams. docs/guides/ai.md explains it, and has the same program for FastAPI.
 //
 // It needs Express 5 and Redis. Save it as streams.mts, and run:
 //     node streams.mts
-//     curl -iN 127.0.0.1:3000/chat -H 'x-api-key: key-of-acme' \
-//       -H 'content-type: application/json' -d '{"prompt": "say a word"}'
+//     curl -iN 127.0.0.1:3000/v1/chat/completions --oauth2-bearer key-of-acme \
+//       --json '{"messages":[{"role":"user","content":"say a word"}],"stream":true}'
 import { finished } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import express, { type NextFunction, type Request, type Response } from "express";
-import { shared } from "ratelimit-rs";
+import { type Decision, shared } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit } from "ratelimit-rs/express";
 
+interface Message {
+  role: string;
+  content: string;
+}
+
 interface Chat {
-  prompt: string;
+  messages: Message[];
+  promptTokens: number;
   maxTokens: number;
 }
 
@@ -29,8 +35,8 @@ declare global {
 
 // Stands in for your database.
 const CUSTOMERS = new Map([
-  ["key-of-acme", { id: "acme", plan: "10000/month" }],
-  ["key-of-globex", { id: "globex", plan: "5000000/month" }],
+  ["Bearer key-of-acme", { id: "acme", plan: "sliding 5000/minute; 10000/month" }],
+  ["Bearer key-of-globex", { id: "globex", plan: "sliding 90000/minute; 5000000/month" }],
 ]);
 
 /** Stands in for your tokenizer. */
@@ -41,13 +47,13 @@ function countTokens(text: string): number {
 /** Stands in for your provider's stream. Always pass it `maxTokens`, or a reply can cost more than was reserved. */
 async function model(chat: Chat, signal: AbortSignal): Promise<AsyncIterable<string>> {
   async function* words(): AsyncIterable<string> {
-    for (let index = 0; index < Math.min(20, chat.maxTokens); index++) yield await sleep(100, "word", { signal });
+    for (let index = 0; index < Math.min(20, chat.maxTokens); index++) yield await sleep(100, "word ", { signal });
   }
   return words();
 }
 
 function authenticate(request: Request, response: Response, next: NextFunction): void {
-  const customer = CUSTOMERS.get(request.get("x-api-key") ?? "");
+  const customer = CUSTOMERS.get(request.get("authorization") ?? "");
   if (customer === undefined) {
     response.sendStatus(401);
     return;
@@ -56,28 +62,51 @@ function authenticate(request: Request, response: Response, next: NextFunction):
   next();
 }
 
+function isMessage(message: Message | null): boolean {
+  const roles = ["system", "developer", "user", "assistant"];
+  return typeof message?.content === "string" && roles.includes(message.role);
+}
+
 function validate(request: Request, response: Response, next: NextFunction): void {
-  const { prompt, max_tokens: maxTokens = 500 } = request.body ?? {};
-  const hasPrompt = typeof prompt === "string" && prompt.length >= 1 && prompt.length <= 20_000;
+  const body = request.body ?? {};
+  const { max_tokens: deprecatedMax = 500, max_completion_tokens: maxTokens = deprecatedMax } = body;
+  const hasMessages = Array.isArray(body.messages) && body.messages.length >= 1 && body.messages.every(isMessage);
   const hasMaxTokens = Number.isInteger(maxTokens) && maxTokens >= 1 && maxTokens <= 4096;
-  if (!hasPrompt || !hasMaxTokens) {
+  if (!hasMessages || !hasMaxTokens || body.stream !== true) {
     response.sendStatus(422);
     return;
   }
-  request.chat = { prompt, maxTokens };
+  // Other properties are not counted, so they must not reach the model.
+  const messages: Message[] = body.messages.map(({ role, content }: Message) => ({ role, content }));
+  const promptTokens = messages.reduce((sum, { content }) => sum + countTokens(content), 0);
+  request.chat = { messages, promptTokens, maxTokens };
   next();
+}
+
+function reasonFor({ retryAfterMs }: Decision): [code: string, message: string] {
+  if (retryAfterMs === null) return ["request_too_large", "Request too large for your plan."];
+  if (retryAfterMs > 60_000) return ["insufficient_quota", "Not enough tokens left this month."];
+  return ["rate_limit_exceeded", "Rate limit reached."];
+}
+
+/** Responds with an OpenAI error. Without `x-should-retry`, version 6 of the SDK would sleep until next month. */
+function onDenied(_request: Request, response: Response, decision: Decision): void {
+  const [code, message] = reasonFor(decision);
+  response.set("x-should-retry", String(code === "rate_limit_exceeded"));
+  response.json({ error: { message, type: code, code } });
 }
 
 const store = process.env.REDIS_URL ?? "redis://127.0.0.1:6379";
 const calls = shared("sliding 20/minute", { name: "requests", store });
 const places = concurrency(2, { name: "streams", store });
 // To change a quota, edit the customer's plan. Editing this policy string resets everybody's usage.
-const quota = shared("10000/month", { name: "tokens", store });
+const quota = shared("sliding 5000/minute; 10000/month", { name: "tokens", store });
 
 const key = (request: Request): string => request.customer.id;
 const tokens = rateLimit((request) => quota.withLimits(request.customer.plan), {
   key,
-  cost: ({ chat }) => countTokens(chat.prompt) + chat.maxTokens,
+  onDenied,
+  cost: ({ chat }) => chat.promptTokens + chat.maxTokens,
 });
 
 /**
@@ -90,21 +119,27 @@ function settleAtEnd(request: Request, response: Response, next: NextFunction): 
   next();
 }
 
+function event(delta: Partial<Message>, finishReason: string | null = null): string {
+  const chunk = { object: "chat.completion.chunk", choices: [{ index: 0, delta, finish_reason: finishReason }] };
+  return `data: ${JSON.stringify(chunk)}\n\n`;
+}
+
 async function complete(request: Request, response: Response): Promise<void> {
   const closed = new AbortController();
   finished(response, () => closed.abort());
   try {
     // Counted before the call, because the provider bills the prompt even if the client leaves meanwhile.
-    request.usedTokens = countTokens(request.chat.prompt);
+    request.usedTokens = request.chat.promptTokens;
     const chunks = await model(request.chat, closed.signal).catch((error: unknown) => {
       request.usedTokens = 0;
       throw error;
     });
-    response.type("text/event-stream").flushHeaders();
+    response.type("text/event-stream").write(event({ role: "assistant" }));
     for await (const text of chunks) {
       request.usedTokens += countTokens(text);
-      response.write(`data: ${JSON.stringify(text)}\n\n`);
+      response.write(event({ content: text }));
     }
+    response.write(`${event({}, "stop")}data: [DONE]\n\n`);
   } catch (error) {
     if (!closed.signal.aborted) throw error;
   }
@@ -113,14 +148,14 @@ async function complete(request: Request, response: Response): Promise<void> {
 
 const app = express();
 app.post(
-  "/chat",
+  "/v1/chat/completions",
   authenticate,
-  rateLimit(calls, { key }),
+  rateLimit(calls, { key, onDenied }),
   express.json(),
   validate,
   tokens,
   settleAtEnd, // Before the concurrency limit.
-  rateLimit(places, { key }),
+  rateLimit(places, { key, onDenied }),
   complete,
 );
 app.listen(Number(process.env.PORT ?? 3000), "127.0.0.1");

@@ -1,4 +1,4 @@
-// examples/streams/streams.ts counts exactly, on Express and Redis.
+// examples/streams/streams.ts counts exactly, on Express and Redis, and serves OpenAI's SDK.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -14,10 +14,12 @@ import { changed, readExample } from "../support/manual.mjs";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { addLongDeadlines } from "../support/time.mjs";
+import { chat } from "./openai-client.mjs";
 
 // Inside node_modules, so that the example finds the installed packages.
 const directory = mkdtempSync(join(import.meta.dirname, "node_modules/.ai-gateway-"));
 after(() => rmSync(directory, { recursive: true }));
+process.setMaxListeners(0); // Each test's Redis adds a listener.
 
 // The words of a prompt are the model's script, and each is a token. Without "open", the script is the example's model.
 const MODEL = `
@@ -34,13 +36,22 @@ const MODEL = `
   }
   async function model(chat, signal) {
     models.calls += 1;
-    const [before, after] = chat.prompt.split("open");
+    const [before, after] = chat.messages[0].content.split("open");
     if (after === undefined) return exampleModel(chat, signal);
     for await (const _ of play(before, signal));
     return play(after, signal);
   }
   app.set("env", "test"); // Logs no errors.
-  export { places, quota };`;
+  export { calls, places, quota };`;
+
+/** Returns the body of a chat completion, with `prompt` as its message. */
+const bodyOf = ({ prompt, ...rest }) => ({
+  model: "any",
+  messages: [{ role: "user", content: prompt }],
+  stream: true,
+  ...rest,
+});
+const wordsIn = (body) => body.split('"content":"word').length - 1;
 
 async function startGateway(context, ...redisFlags) {
   const redis = await startRedis(...redisFlags);
@@ -48,17 +59,20 @@ async function startGateway(context, ...redisFlags) {
   let source = changed(readExample("streams/streams.ts"), "async function model(", "async function exampleModel(");
   source = changed(source, /process\.env\.REDIS_URL.*/, `"${redis.url}";`);
   source = changed(source, /app\.listen\(.*\),/, "export const server = app.listen(0,");
+  // The month must not end during a test, or within a wait that the SDK would retry after.
+  source = source.replaceAll('/month"', `/month from day ${new Date().getUTCDate() < 15 ? 28 : 10}"`);
   const file = join(directory, `${randomUUID()}.mjs`);
   writeFileSync(file, transformSync(addLongDeadlines(source) + MODEL, { loader: "ts" }).code);
-  const { server, models, places, quota } = await import(pathToFileURL(file));
+  const { server, models, calls, places, quota } = await import(pathToFileURL(file));
   if (!server.listening) await once(server, "listening");
   context.after(() => server.close().closeAllConnections());
 
+  const baseURL = `http://127.0.0.1:${server.address().port}/v1`;
   function send(body, customer = "acme") {
-    const headers = { "x-api-key": `key-of-${customer}`, "content-type": "application/json" };
-    const sent = request(`http://127.0.0.1:${server.address().port}/chat`, { method: "POST", headers, agent: false });
+    const headers = { authorization: `Bearer key-of-${customer}`, "content-type": "application/json" };
+    const sent = request(`${baseURL}/chat/completions`, { method: "POST", headers, agent: false });
     sent.on("error", () => {}); // A test's disconnect is one.
-    return sent.end(typeof body === "string" ? body : JSON.stringify(body));
+    return sent.end(typeof body === "string" ? body : JSON.stringify(bodyOf(body)));
   }
   async function ask(body, customer) {
     const [response] = await once(send(body, customer), "response");
@@ -71,27 +85,31 @@ async function startGateway(context, ...redisFlags) {
     await once(models, "paused");
     return Object.assign(sent, { responded });
   }
-  const used = async () => (await quota.usage("acme"))[0].used;
+  const used = async () => (await quota.usage("acme"))[1].used;
   /** Waits until all requests have ended, and have cost this much. */
   async function settlesAt(total) {
     const read = async () => [await places.inFlight("acme"), await used()];
     await until(read, ([inFlight, count]) => inFlight === 0 && count === total);
   }
-  return { redis, server, models, places, quota, send, ask, paused, used, settlesAt };
+  const askSdk = (body, onWait = () => {}) => chat(baseURL, "key-of-acme", bodyOf(body), onWait);
+  return { askSdk, redis, server, models, calls, places, quota, send, ask, paused, used, settlesAt };
 }
 
 test("the example's request reserves 503 tokens, and costs 23", async (context) => {
   const { ask, settlesAt } = await startGateway(context);
   const { headers, body } = await ask({ prompt: "say a word" });
-  assert.match(headers.ratelimit, /"tokens";a=9497;/);
-  assert.equal(body, 'data: "word"\n\n'.repeat(20));
+  assert.match(headers.ratelimit, /"tokens-0";a=4497;/);
+  assert.equal(wordsIn(body), 20);
+  assert.ok(body.endsWith("data: [DONE]\n\n"));
   await settlesAt(23);
 });
 
 test("an invalid body costs no tokens", async (context) => {
   const { ask, used, models } = await startGateway(context);
   const bodies = [-5, 0, 4097, 2 ** 40, 1.5, "many", null].map((value) => ({ prompt: "a", max_tokens: value }));
-  for (const body of [...bodies, {}, [], { prompt: "" }, { prompt: "a".repeat(20_001) }, ""]) {
+  bodies.push({ prompt: "a", max_completion_tokens: 4097 }, { prompt: "a", stream: undefined }, { prompt: 1 });
+  for (const messages of [[], [null], "a", [{ role: "a long text", content: "a" }]]) bodies.push({ messages });
+  for (const body of [...bodies, "{}", "[]", ""]) {
     assert.equal((await ask(body)).status, 422);
   }
   assert.equal((await ask("{")).status, 400);
@@ -150,19 +168,19 @@ test("a client that leaves while the limits wait for Redis pays no tokens", asyn
 
 test("a denial costs no tokens, and calls no model", async (context) => {
   const { ask, paused, used, settlesAt, quota, models } = await startGateway(context);
-  const violated = async (body) => JSON.parse((await ask(body)).body)["violated-policies"];
+  const codeOf = async (body) => JSON.parse((await ask(body)).body).error.code;
   const streams = [await paused("open pause"), await paused("open pause")];
-  assert.deepEqual(await violated({ prompt: "open word" }), ["streams"]);
+  assert.equal(await codeOf({ prompt: "open word" }), "rate_limit_exceeded");
   await until(used, (count) => count === 2 * 502);
   assert.equal(models.calls, 2);
   assert.equal((await ask({ prompt: "open word" }, "globex")).status, 200);
   for (const sent of streams) sent.destroy();
   await settlesAt(4);
 
-  await quota.charge("acme", 9896);
-  assert.deepEqual(await violated({ prompt: "open word", max_tokens: 99 }), ["tokens"]);
+  await quota.charge("acme", 4896);
+  assert.equal(await codeOf({ prompt: "open word", max_tokens: 99 }), "rate_limit_exceeded");
   assert.equal((await ask({ prompt: "open word", max_tokens: 98 })).status, 200);
-  await settlesAt(9903);
+  await settlesAt(4903);
 });
 
 test("the plan and the rate apply to each customer", async (context) => {
@@ -184,7 +202,7 @@ test("the count is exact after a restart of a persistent Redis", async (context)
   await once(redis.server, "close");
 
   models.emit("resume");
-  assert.equal(await text((await sent.responded)[0]), 'data: "word"\n\n'.repeat(2));
+  assert.equal(wordsIn(await text((await sent.responded)[0])), 2);
   assert.equal((await ask({ prompt: "open word word word" })).status, 200);
   assert.equal((await ask({ prompt: "fail open" })).status, 500);
 
@@ -196,3 +214,33 @@ test("the count is exact after a restart of a persistent Redis", async (context)
   await ask({ prompt: "open word" });
   await until(used, (count) => count === 3 + 6 + 7 + 3);
 });
+
+test("OpenAI's SDK streams a reply", async (context) => {
+  const { askSdk, settlesAt } = await startGateway(context);
+  const { statuses, reply } = await askSdk({ prompt: "say a word", max_completion_tokens: 2 });
+  assert.deepEqual([statuses, reply], [[200], "word word "]);
+  await settlesAt(3 + 2);
+});
+
+for (const [reason, charged, prompt, expected, words] of [
+  ["the month and the minute are used up", 10_000, "a", "insufficient_quota", /this month/],
+  ["the estimate exceeds a whole minute", 1, "a ".repeat(4501), "request_too_large", /too large/],
+]) {
+  test(`OpenAI's SDK fails after one request if ${reason}`, async (context) => {
+    const { askSdk, quota, used } = await startGateway(context);
+    await quota.charge("acme", charged);
+    const { statuses, waits, code, message } = await askSdk({ prompt });
+    assert.deepEqual([statuses, waits, code, await used()], [[429], [], expected, charged]);
+    assert.match(message, words);
+  });
+}
+
+for (const limit of ["quota", "calls"]) {
+  test(`OpenAI's SDK retries after Retry-After if the minute of ${limit} is used up`, async (context) => {
+    const { askSdk, settlesAt, [limit]: limiter } = await startGateway(context);
+    await limiter.charge("acme", 5000);
+    const { statuses, waits, retryAfters, reply } = await askSdk({ prompt: "open word" }, () => limiter.reset("acme"));
+    assert.deepEqual([statuses, waits, reply], [[429, 200], retryAfters, "word"]);
+    await settlesAt(3);
+  });
+}

@@ -7,65 +7,16 @@ import shlex
 import shutil
 import subprocess
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from pathlib import Path
 
-import manual
 import pytest
 import redis_server
-from serving import PATIENCE_S, Answer, Server, serve, until
-
-import ratelimit
+from ai_gateway import MODEL, SECTION, Gateway, body_of, running
+from serving import until
 
 pytestmark = pytest.mark.slow
 
-PAGE = manual.page("docs/guides/ai.md")
-SECTION = PAGE.section("Limit tokens, requests and streams")
-
-# The words of a prompt are the model's script, and each is a token. Without "open", the script is the page's model.
-MODEL = """
-page_model = model
-resumed = asyncio.Event()
-
-
-async def pause():
-    print("paused", flush=True)
-    await resumed.wait()
-    resumed.clear()
-
-
-async def play(steps):
-    for step in steps:
-        if step == "fail":
-            raise ConnectionError("the model has failed")
-        if step == "pause":
-            await pause()
-        if step == "word":
-            yield "word"
-        if step == "flood":
-            print("flooding", flush=True)
-            yield "x" * 50_000_000
-
-
-@asynccontextmanager
-async def model(chat):
-    before, is_script, after = chat.prompt.partition("open")
-    if not is_script:
-        async with page_model(chat) as chunks:
-            yield chunks
-        return
-    async for _ in play(before.split()):
-        pass
-    try:
-        yield play(after.split())
-    finally:
-        print("model closed", flush=True)
-
-
-@app.post("/resume")
-async def resume():
-    resumed.set()
-"""
 PASS_THROUGH = """
 @app.middleware("http")
 async def pass_through(request, call_next):
@@ -78,49 +29,6 @@ async def catch_all(request, error):
 """
 
 
-class Gateway:
-    """The page's program, and a second view of its counters."""
-
-    def __init__(self, server: Server, redis: redis_server.Server) -> None:
-        self.server = server
-        self.quota = ratelimit.shared("10000/month", name="tokens", store=redis.url)
-        self.places = ratelimit.Concurrency(2, name="streams", store=redis.url)
-
-    def send(self, body: object, customer: str = "acme") -> http.client.HTTPConnection:
-        connection = http.client.HTTPConnection("127.0.0.1", self.server.port, timeout=PATIENCE_S)
-        headers = {"x-api-key": f"key-of-{customer}", "content-type": "application/json"}
-        connection.request("POST", "/chat", body if isinstance(body, bytes) else json.dumps(body), headers)
-        return connection
-
-    def ask(self, body: object, customer: str = "acme") -> Answer:
-        with closing(self.send(body, customer)) as connection:
-            response = connection.getresponse()
-            return Answer(response.status, dict(response.getheaders()), response.read())
-
-    @contextmanager
-    def paused(self, prompt: str, customer: str = "acme") -> Iterator[http.client.HTTPConnection]:
-        """Sends a prompt, and waits for its model to pause. Disconnects at the end."""
-        before = self.server.written().count("paused")
-        with closing(self.send({"prompt": prompt}, customer)) as connection:
-            until(lambda: self.server.written().count("paused") > before, self.server.written)
-            yield connection
-
-    def used(self) -> int:
-        return self.quota.usage("acme")[0].used
-
-    def settled(self) -> int:
-        """Returns the count once all requests have ended. A request settles before it releases its place."""
-        until(lambda: self.places.in_flight("acme") == 0, self.server.written)
-        return self.used()
-
-
-@contextmanager
-def running(redis: redis_server.Server, folder: Path, code: str) -> Iterator[Gateway]:
-    (folder / "main.py").write_text(code.replace("redis://localhost:6379", redis.url))
-    with serve(["uvicorn", "--port", "PORT", "main:app"], folder=folder) as server:
-        yield Gateway(server, redis)
-
-
 @pytest.fixture
 def gateway(own_redis: redis_server.Server, tmp_path: Path) -> Iterator[Gateway]:
     with running(own_redis, tmp_path, SECTION.block("python") + MODEL) as gateway:
@@ -131,30 +39,49 @@ def gateway(own_redis: redis_server.Server, tmp_path: Path) -> Iterator[Gateway]
 def test_the_pages_request_reserves_503_tokens_and_costs_23(gateway: Gateway) -> None:
     command = SECTION.block("sh").replace("\\\n", "").replace(":8000", f":{gateway.server.port}")
     output = subprocess.check_output([*shlex.split(command), "--silent", "--noproxy", "*"], text=True)
-    assert re.search(r'"tokens";a=9497;', output), output
-    assert output.count('data: "word"') == 20
+    assert re.search(r'"tokens-0";a=4497;', output), output
+    assert output.count('"word "') == 20
+    assert output.endswith("data: [DONE]\n\n")
     assert gateway.settled() == 23
-    assert eval(SECTION.inline("quota."), {"quota": gateway.quota}) == 9977
 
 
 def test_an_invalid_body_costs_no_tokens(gateway: Gateway) -> None:
     gateway.quota.charge("acme", 100)
-    bodies = [{"prompt": "a", "max_tokens": value} for value in (-5, 0, 4097, 2**40, 1.5, "many", None)]
-    for body in [*bodies, {}, [], {"prompt": ""}, {"prompt": "a" * 20_001}, b"", b"{"]:
+    bodies = [body_of("a", max_tokens=value) for value in (-5, 0, 4097, 2**40, 1.5, "many", None)]
+    bodies += [body_of("a", messages=value) for value in ([], [None], "a", [{"role": "a long text", "content": "a"}])]
+    bodies += [body_of("a", max_completion_tokens=4097), body_of("a", stream=False), body_of(1)]
+    for body in [*bodies, {}, [], b"", b"{"]:
         assert gateway.ask(body).status == 422, body
         assert gateway.settled() == 100, body
     assert len(json.loads(gateway.ask(bodies[0]).body)["detail"]) == 1
-    assert gateway.ask({"prompt": "a"}, "stranger").status == 401
+    assert gateway.ask(body_of("a"), "stranger").status == 401
+
+
+def test_an_empty_prompt_cannot_pass_an_exhausted_quota(gateway: Gateway) -> None:
+    gateway.quota.charge("acme", 10_000)
+    assert gateway.ask(body_of("", max_tokens=1)).status == 429
+
+
+def test_an_estimate_of_0_can_pass_an_exhausted_quota(own_redis: redis_server.Server, tmp_path: Path) -> None:
+    with running(own_redis, tmp_path, SECTION.block("python").replace("ge=1", "ge=0")) as gateway:
+        gateway.quota.charge("acme", 10_000)
+        assert gateway.ask(body_of("", max_tokens=0)).status == 200
 
 
 @pytest.mark.parametrize("handler", ["", CATCH_ALL], ids=["plain", "with a handler for Exception"])
 def test_a_failed_model_costs_what_it_has_produced(own_redis: redis_server.Server, tmp_path: Path, handler) -> None:
     with running(own_redis, tmp_path, SECTION.block("python") + MODEL + handler) as gateway:
-        assert gateway.ask({"prompt": "fail open"}).status == 500
+        assert gateway.ask(body_of("fail open")).status == 500
         assert gateway.settled() == 0
         with pytest.raises(http.client.IncompleteRead):
-            gateway.ask({"prompt": "open word word fail word"})
+            gateway.ask(body_of("open word word fail word"))
         assert gateway.settled() == 5 + 2
+
+
+def test_a_failure_before_the_try_block_costs_the_estimate(own_redis: redis_server.Server, tmp_path: Path) -> None:
+    with running(own_redis, tmp_path, SECTION.block("python").replace("used = 0", "used = 1 // 0")) as gateway:
+        assert gateway.ask(body_of("say a word")).status == 500
+        assert gateway.settled() == 503
 
 
 @pytest.mark.parametrize(("prompt", "cost"), [("open pause word", 3), ("open word word pause word", 5 + 2)])
@@ -178,7 +105,7 @@ def test_a_disconnect_while_the_model_opens_its_stream_costs_the_prompt(
 
 
 def test_a_disconnect_of_a_client_that_does_not_read_is_settled(gateway: Gateway) -> None:
-    with closing(gateway.send({"prompt": "open flood word pause"})):
+    with closing(gateway.send(body_of("open flood word pause"))):
         gateway.server.wait_for("flooding")
     assert gateway.settled() == 4 + 2
     assert "model closed" in gateway.server.written()
@@ -186,32 +113,32 @@ def test_a_disconnect_of_a_client_that_does_not_read_is_settled(gateway: Gateway
 
 def test_a_denial_costs_no_tokens_and_calls_no_model(gateway: Gateway) -> None:
     with gateway.paused("open pause"), gateway.paused("open pause"):
-        denial = gateway.ask({"prompt": "open word"})
-        assert (denial.status, json.loads(denial.body)["violated-policies"]) == (429, ["streams"])
+        denial = gateway.ask(body_of("open word"))
+        assert (denial.status, json.loads(denial.body)["error"]["code"]) == (429, "rate_limit_exceeded")
         assert gateway.used() == 2 * 502
         assert "model closed" not in gateway.server.written()
-        assert gateway.ask({"prompt": "open word"}, "globex").status == 200
+        assert gateway.ask(body_of("open word"), "globex").status == 200
     assert gateway.settled() == 4
 
-    gateway.quota.charge("acme", 9896)
-    denial = gateway.ask({"prompt": "open word", "max_tokens": 99})
-    assert (denial.status, json.loads(denial.body)["violated-policies"]) == (429, ["tokens"])
-    assert gateway.settled() == 9900
-    assert gateway.ask({"prompt": "open word", "max_tokens": 98}).status == 200
-    assert gateway.settled() == 9903
+    gateway.quota.charge("acme", 4896)
+    denial = gateway.ask(body_of("open word", max_tokens=99))
+    assert (denial.status, json.loads(denial.body)["error"]["code"]) == (429, "rate_limit_exceeded")
+    assert gateway.settled() == 4900
+    assert gateway.ask(body_of("open word", max_tokens=98)).status == 200
+    assert gateway.settled() == 4903
 
 
 def test_the_plan_and_the_rate_apply_to_each_customer(gateway: Gateway) -> None:
     gateway.quota.charge("globex", 10_000)
-    statuses = [gateway.ask({"prompt": "open word"}, "globex").status for _ in range(21)]
+    statuses = [gateway.ask(body_of("open word"), "globex").status for _ in range(21)]
     assert statuses == [200] * 20 + [429]
-    assert gateway.ask({"prompt": "open word"}).status == 200
+    assert gateway.ask(body_of("open word")).status == 200
 
 
-def test_a_reply_beyond_its_estimate_is_charged_above_the_quota(gateway: Gateway) -> None:
-    gateway.quota.charge("acme", 9995)
-    assert gateway.ask({"prompt": "open word word word", "max_tokens": 1}).status == 200
-    assert gateway.settled() == 10_002
+def test_a_reply_beyond_its_estimate_is_charged_above_the_limit(gateway: Gateway) -> None:
+    gateway.quota.charge("acme", 4995)
+    assert gateway.ask(body_of("open word word word", max_tokens=1)).status == 200
+    assert gateway.settled() == 5002
 
 
 def test_a_killed_process_leaves_the_estimate(gateway: Gateway) -> None:
@@ -227,25 +154,27 @@ def test_the_count_is_exact_after_a_restart_of_a_persistent_redis(tmp_path: Path
         redis_server.running(*SECTION.inline("--appendonly").split()) as redis,
         running(redis, tmp_path, SECTION.block("python") + MODEL) as gateway,
     ):
-        assert gateway.ask({"prompt": "open word"}).status == 200
+        assert gateway.ask(body_of("open word")).status == 200
         assert gateway.settled() == 3
         with gateway.paused("open word pause word") as connection:
             redis.process.terminate()
             redis.process.wait()
             gateway.server.ask("/resume", "POST")
             assert connection.getresponse().read().count(b"word") == 2
-        assert gateway.ask({"prompt": "open word word word"}).status == 200
-        assert gateway.ask({"prompt": "fail open"}).status == 500
+        assert gateway.ask(body_of("open word word word")).status == 200
+        assert gateway.ask(body_of("fail open")).status == 500
         redis.start()
         until(lambda: gateway.used() == 3 + 6 + 7, lambda: f"{gateway.used()}\n{gateway.server.written()}")
         # Nothing is sent twice.
-        assert gateway.ask({"prompt": "open word"}).status == 200
+        assert gateway.ask(body_of("open word")).status == 200
         until(lambda: gateway.used() == 3 + 6 + 7 + 3, lambda: str(gateway.used()))
 
 
 def test_a_quota_that_fails_closed_denies_during_an_outage(own_redis: redis_server.Server, tmp_path: Path) -> None:
-    code = SECTION.block("python").replace('name="tokens"', f'name="tokens", {SECTION.inline("on_store_error")}')
+    code = SECTION.block("python").replace('"tokens", store', f'"tokens", {SECTION.inline("on_store_error")}, store')
     with running(own_redis, tmp_path, code + MODEL) as gateway:
         own_redis.kill()
-        assert gateway.ask({"prompt": "open word"}).status in (429, 503)
+        denial = gateway.ask(body_of("open word"))
+        assert (denial.status, json.loads(denial.body)["error"]["code"]) == (429, "rate_limit_exceeded")
+        assert (denial.headers["x-should-retry"], denial.headers["retry-after"]) == ("true", "1")
         assert "model closed" not in gateway.server.written()
