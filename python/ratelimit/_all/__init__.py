@@ -34,7 +34,9 @@ class AllDecisions:
     decisions: Decisions
     """One decision per part, in order. Empty after a denial."""
     refusal: Decision | None
-    """The denial with the longest wait, or None if every part was allowed. Both are falsy, so test `allowed`."""
+    """The denial with the longest wait, or None if every part was allowed. Both are falsy, so test `allowed` or
+    `refusal is not None`.
+    """
     index: int | None
     """The index of the part that `refusal` belongs to, or None if every part was allowed."""
 

@@ -13,6 +13,14 @@ def test_a_wait_that_cannot_succeed_is_a_denial_at_once() -> None:
     assert (late.allowed, late.timed_out, late.retry_after_ms) == (False, True, 3_600_000)
 
 
+def test_a_refusal_is_falsy_but_not_none() -> None:
+    logins = Limiter("sliding 1/hour", clock=ManualClock())
+    results = [ratelimit.check_all((logins, "ada")) for _ in range(2)]
+    assert [result.allowed for result in results] == [True, False]
+    assert [result.refusal is not None for result in results] == [False, True]
+    assert not results[1].refusal
+
+
 def test_a_bucket_carries_a_charge_forward() -> None:
     megabytes = Limiter("bucket 100 + 1/second", clock=ManualClock())
     assert megabytes.charge("ada", 130).allowed

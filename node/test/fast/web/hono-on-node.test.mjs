@@ -62,6 +62,17 @@ for (const [style, create] of Object.entries(STYLES)) {
     assert.deepEqual(await statuses(server, "/wrong", 3), [401, 401, 429]);
   });
 
+  test(`${style}: a status that is written after the handler has returned earns no refund`, async (context) => {
+    const app = create("sliding 2/day", { key, refundIf: [[200, 299]] }, ({ url }, { outgoing }) => {
+      if (url.endsWith("late")) setTimeout(() => outgoing.writeHead(200).end(), 10);
+      else outgoing.writeHead(200).end();
+      return RESPONSE_ALREADY_SENT;
+    });
+    const server = await serve(context, app);
+    assert.deepEqual(await statuses(server, "/early", 3), [200, 200, 200]);
+    assert.deepEqual(await statuses(server, "/late", 3), [200, 200, 429]);
+  });
+
   test(`${style}: Node's response holds its place until it ends`, async (context) => {
     const open = [];
     const app = create(concurrency(1), { key }, ({ url }, { outgoing }) => {

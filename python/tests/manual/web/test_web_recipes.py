@@ -389,6 +389,14 @@ def test_settling(recipe: Recipe) -> None:
         assert recipe["rows"].limiter.remaining("192.0.2.1") == left
 
 
+@paste("Settle the true cost")
+@pytest.mark.parametrize(("estimate", "first"), [(0, 200), (1, 429)])
+def test_a_new_process_denies_a_used_up_client_only_with_an_estimate(recipe: Recipe, estimate: int, first: int) -> None:
+    app = recipe.start(("cost=1000", f"cost=lambda: {estimate}"))
+    recipe["rows"].limiter.charge("192.0.2.1", 10_000)
+    assert [call(app, "/query", "POST").status for _ in range(2)] == [first, 429]
+
+
 @paste("Reset a client")
 def test_a_reset_in_the_handler_forgives_one_user(recipe: Recipe) -> None:
     app = recipe.start()
