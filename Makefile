@@ -163,6 +163,7 @@ test-databases: ## The examples of your own database, on SQLite, MariaDB and Mem
 test-proxies: ## The manual's limits behind nginx, and with the headers of hosting platforms
 test-logins: ## The login examples in Python and JavaScript, on the real frameworks and authentication libraries
 test-logins-compiled: ## The same table for the logins in Go, Java and Rust
+test-queues: ## The guide to job queues and its examples, on BullMQ and Celery
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
 
 ##@ The burst tests, which need an idle machine. `make test-all` runs them last

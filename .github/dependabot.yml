@@ -32,7 +32,7 @@ updates:
   - package-ecosystem: npm
     directories:
       [/benches/javascript, /node/build, /node/test, /node/test/packaging, /node/test/runtimes,
-       /tests/databases, /tests/logins, /tests/peers/javascript]
+       /tests/databases, /tests/logins, /tests/peers/javascript, /tests/queues]
     schedule: { interval: monthly }
     groups:
       javascript: { patterns: ["*"] }

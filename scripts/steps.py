@@ -94,6 +94,7 @@ BUILDS = {
     # better-sqlite3 comes with its binaries, but npm would run node-gyp.
     "build-databases": build(npm_ci("--ignore-scripts", "for-tests", directory="tests/databases"), needs="node"),
     "build-logins": build(npm_ci("--legacy-peer-deps", "for-tests", directory="tests/logins"), needs="node"),
+    "build-queues": build(npm_ci("--ignore-scripts", "for-tests", directory="tests/queues"), needs="node"),
     "build-runtimes": build(npm_ci("--include=dev", "for-tests", directory="node/test/runtimes"), needs="node"),
     # The addon as it is published. With glibc, Zig links it against an old version.
     "build-addon": build(
@@ -224,6 +225,9 @@ REST = {
         pytest("../tests/logins -m compiled"),
         "go pkg-config javac maven redis-server",
         "build-wheel build-venv-all build-examples",
+    ),
+    "test-queues": Step(
+        NO_EXTRA_CAS + pytest("../tests/queues"), "build-wheel build-venv-all build-npm build-queues", "redis-server"
     ),
     "test-wasi": Step(
         f"export COMMAND_BUILD=wasm; {node_test('packaging/command.test.mjs')}", "build-npm-archives build-wasi"
@@ -382,7 +386,7 @@ CHECK = {
         f""""$BIN/ruff" check --quiet scripts site benches tests/released tests/docs tests/soak tests/web
         MYPYPATH=scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-web" tests/web/*.py
         "$BIN/ruff" check --quiet tests/platforms tests/c/host tests/deploys tests/leases tests/peers/python
-        "$BIN/ruff" check --quiet tests/databases tests/recovery tests/proxies tests/logins
+        "$BIN/ruff" check --quiet tests/databases tests/recovery tests/proxies tests/logins tests/queues
         MYPYPATH=scripts:python/tests/startup "$BIN/mypy" --strict --follow-imports silent \
             --cache-dir "$CARGO_TARGET_DIR/python/mypy-proxies" tests/proxies/*.py
         MYPYPATH=python:scripts "$BIN/mypy" --strict --cache-dir "$CARGO_TARGET_DIR/python/mypy-platforms" \
@@ -488,7 +492,7 @@ MANUAL = [
     *["test-javascript", "test-javascript-manual", "test-javascript-package", "test-javascript-stores"],
     *["test-runtimes", "test-peers-javascript", "check-oldest-javascript"],
     *["test-web", "test-logins", "test-logins-compiled", "test-proxies", "check-other-proxies"],
-    *["test-databases", "test-deploys", "test-command", "test-platform-logs", "test-scripts"],
+    *["test-databases", "test-queues", "test-deploys", "test-command", "test-platform-logs", "test-scripts"],
     *["test-rust", "test-rust-slow", "test-redis", "test-redis-others", "test-valkey", "check-rust-projects"],
     *["test-c-header", "test-c-install", "test-go", "test-java"],
     *["test-ruby", "test-php", "test-luajit", "test-languages-page"],

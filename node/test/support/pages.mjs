@@ -25,6 +25,7 @@ function splitReadme(page) {
 
 function kindOf(name, code) {
   if (name === "docs/guides/migrating-javascript.md") return "migration";
+  if (name === "docs/guides/job-queues.md") return "queues";
   // Its blocks continue the quick start, and so import nothing.
   if (name === "docs/guides/proxies.md") return "web";
   if (code.includes('"cloudflare:workers"')) return "worker";
@@ -33,7 +34,7 @@ function kindOf(name, code) {
 
 /**
  * Returns the pages of a kind: `plain` needs no framework, `web` has middleware, `worker` needs workerd,
- * and `migration` needs other rate limiters.
+ * `migration` needs other rate limiters, and `queues` is run by tests/queues.
  */
 export function pagesOf(kind) {
   return execFileSync("git", git, { cwd: root, encoding: "utf8" })

@@ -71,6 +71,7 @@ PAGES = {
     page.name: page.program("python")
     for page in manual.pages()
     if page.name not in RECIPE_PAGES  # The tests in web/ paste their blocks one by one.
+    if page.name != "docs/guides/job-queues.md"  # tests/queues runs it with a worker.
     if page.fences("python")
 }
 

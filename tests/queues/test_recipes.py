@@ -1,0 +1,126 @@
+"""The recipes in examples/queues, on the real queues. Load may delay any step, so the tests assert order and counts."""
+
+import time
+from collections import Counter
+
+import redis_server
+from deployments import CELERY, SLOTS, Deployment, Queue
+from hosts import Host
+from projects import EXAMPLES, Project, new_project
+
+PER_SECOND = 20
+BURST = 2
+# Each slot can hold one request that has its permit but arrives late. One more allows for the rounding of times.
+MAX_PEAK = BURST + PER_SECOND + SLOTS + 1
+
+
+def delivered_after(host: Host, other: Host) -> int:
+    """Counts the webhooks that a host got after the other's first."""
+    return sum(arrival.at_s > other.arrivals[0].at_s for arrival in host.answered(200))
+
+
+def report(run: Deployment, jobs: int) -> float:
+    """Prints the figures for `-s`, and returns the starts per job."""
+    starts_per_job = len(run.starts()) / jobs
+    print(f"{run.queue.name}: {starts_per_job:.2f} starts per job, at most {run.busy.peak()} requests in a second")
+    return starts_per_job
+
+
+def test_a_backlog_keeps_the_limit_and_does_not_delay_another_host(on_both_queues):
+    def scenario(queue: Queue, project: Project) -> None:
+        jobs = 300
+        run = Deployment(queue, project)
+        run.start_workers()
+        began_s = time.time()
+        run.enqueue(run.busy, jobs)
+        run.enqueue(run.quiet, 1)
+        run.until_delivered(run.busy, jobs)
+        run.until_delivered(run.quiet, 1)
+
+        # If workers waited for permits, only the jobs in the other slots would follow.
+        assert delivered_after(run.busy, run.quiet) > jobs / 5
+        assert run.busy.peak() <= MAX_PEAK
+        # It is 1 on an idle machine. Each stall makes some jobs overdue, and those start again.
+        assert report(run, jobs) < 2.5
+        first_turn_of_last_s = next(due_at_s for body, due_at_s in run.starts() if body == str(jobs - 1))
+        assert first_turn_of_last_s > began_s + (jobs - BURST - 1) / PER_SECOND
+
+    on_both_queues(scenario)
+
+
+def test_jobs_keep_the_limit_after_the_workers_were_down(on_both_queues):
+    def scenario(queue: Queue, project: Project) -> None:
+        jobs = 120
+        run = Deployment(queue, project)
+        run.start_workers()
+        run.enqueue(run.busy, jobs)
+        run.stop_workers()
+        time.sleep(jobs / PER_SECOND)  # All turns pass.
+        run.start_workers()
+        # This also shows that SIGTERM returns Celery's waiting tasks before the visibility timeout.
+        run.until_delivered(run.busy, jobs)
+
+        assert run.busy.peak() <= MAX_PEAK
+        # It is 2 on an idle machine.
+        assert report(run, jobs) < 4
+
+    on_both_queues(scenario)
+
+
+def test_retry_after_pauses_only_that_host(on_both_queues):
+    def scenario(queue: Queue, project: Project) -> None:
+        jobs = 30
+        run = Deployment(queue, project)
+        run.start_workers()
+        run.busy.pause_s = 8
+        run.enqueue(run.busy, jobs)
+        run.until(lambda: run.busy.answered(429))
+        run.enqueue(run.quiet, 1)
+        run.until_delivered(run.busy, jobs)
+        run.until_delivered(run.quiet, 1)
+
+        # A slot that gets a 429 stores the pause before it takes another job.
+        assert len(run.busy.answered(429)) <= SLOTS
+        assert delivered_after(run.busy, run.quiet) == jobs
+        assert run.busy.peak() <= MAX_PEAK
+        # Jobs that booked turns within the pause would start 20 times a second, which makes more than 6 each.
+        assert report(run, jobs) < 5
+
+    on_both_queues(scenario)
+
+
+def test_jobs_outlast_an_outage_of_the_limiters_store_and_a_failed_request(on_both_queues):
+    def scenario(queue: Queue, project: Project) -> None:
+        jobs = 5
+        broker = project.cleanup.enter_context(redis_server.running())
+        run = Deployment(queue, project, broker.url)
+        run.start_workers()
+        project.redis.kill()
+        run.enqueue(run.busy, jobs)
+        # If denials counted as failures, the sixth would end a job.
+        run.until(lambda: run.busy.arrivals or max(Counter(body for body, _ in run.starts()).values(), default=0) > 6)
+        assert run.busy.arrivals == []
+
+        run.busy.fails = lambda body: all(arrival.body != body for arrival in run.busy.arrivals)
+        project.redis.start()
+        run.until_delivered(run.busy, jobs)
+        assert len(run.busy.answered(500)) == jobs
+
+    on_both_queues(scenario)
+
+
+def test_celery_postpones_a_task_whose_turn_is_beyond_the_longest_countdown():
+    jobs = 60
+    with new_project() as project:
+        publish = "        self.signature_from_request("
+        fail_once = "        if not os.path.exists(body): os.mkdir(body); raise OperationalError\n"
+        edits = {"MAX_COUNTDOWN_S = 600": "MAX_COUNTDOWN_S = 1", publish: fail_once + publish}
+        project.copy(EXAMPLES / "celery_webhooks.py", edits)
+        run = Deployment(CELERY, project)
+        run.start_workers()
+        run.enqueue(run.busy, jobs)
+        # No task is lost although the broker rejects its first postponement.
+        run.until_delivered(run.busy, jobs)
+
+        first_turns_s = dict(reversed(run.starts()))
+        assert all(arrival.at_s > first_turns_s[arrival.body] - 0.3 for arrival in run.busy.arrivals)
