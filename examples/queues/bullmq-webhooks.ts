@@ -1,4 +1,4 @@
-// Sends webhooks with BullMQ, at a limited rate for each host. A busy host does not hold up the others.
+// Sends webhooks with BullMQ, at a limited rate for each host. A host's backlog does not hold up the others.
 //
 // Two limiters share the work. `turns` gives each job a start time, so that the backlog waits in the queue and not in a
 // worker. `calls` enforces the limit, also when jobs run late, twice or again after a failure.
@@ -39,7 +39,7 @@ export async function enqueue(queue: Queue<Webhook>, url: string, body: string):
   const dueAtMs = await bookTurn(url);
   const options = {
     delay: Math.max(0, dueAtMs - Date.now()),
-    attempts: 6,
+    attempts: 11,
     backoff: { type: "exponential", delay: 1000 },
     removeOnComplete: true,
   };

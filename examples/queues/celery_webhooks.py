@@ -1,4 +1,4 @@
-"""Sends webhooks with Celery, at a limited rate for each host. A busy host does not hold up the others.
+"""Sends webhooks with Celery, at a limited rate for each host. A host's backlog does not hold up the others.
 
 Two limiters share the work. `turns` gives each task a start time, so that the backlog occupies no worker process.
 `calls` enforces the limit, also when tasks run late, twice or again after a failure.
@@ -27,6 +27,9 @@ MAX_COUNTDOWN_S = 600
 
 app = Celery("webhooks", broker=REDIS)
 app.conf.broker_transport_options = {"visibility_timeout": VISIBILITY_TIMEOUT_S}
+# With a prefetch limit, a worker can read tasks only as fast as it sends them, so other hosts wait behind a backlog.
+# Without one, a single worker can take all tasks, so run your other tasks on other workers.
+app.conf.worker_prefetch_multiplier = 0
 turns = ratelimit.shared(POLICY, name="turns", store=REDIS)
 calls = ratelimit.shared(POLICY, name="calls", store=REDIS, on_store_error="deny")
 
@@ -61,7 +64,16 @@ def enqueue(url: str, body: str) -> None:
     deliver.apply_async((url, body, due_at_s), countdown=countdown(due_at_s))
 
 
-@app.task(bind=True, acks_late=True, autoretry_for=(httpx.HTTPError,), retry_backoff=True, max_retries=5)
+@app.task(
+    bind=True,
+    acks_late=True,
+    reject_on_worker_lost=True,  # Otherwise Celery drops the task of a pool process that is killed.
+    autoretry_for=(httpx.HTTPError,),
+    max_retries=10,
+    retry_backoff=True,
+    retry_backoff_max=MAX_COUNTDOWN_S,
+    retry_jitter=False,  # Jitter only shortens the backoff, and `calls` spreads the retries anyway.
+)
 def deliver(self: "Task[[str, str, float], None]", url: str, body: str, due_at_s: float) -> None:
     late_s = time.time() - due_at_s
     if late_s > -GRACE_S:  # Otherwise its turn is more than one countdown away.

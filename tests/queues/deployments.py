@@ -39,9 +39,9 @@ class Deployment:
         project.copy(HERE / queue.program)
         self.producer = project.start(queue.producer)
 
-    def start_workers(self) -> None:
-        expected = self.project.lines("ready").count("worker") + WORKERS
-        self.workers = [self.project.start(self.queue.worker) for _ in range(WORKERS)]
+    def start_workers(self, count: int = WORKERS) -> None:
+        expected = self.project.lines("ready").count("worker") + count
+        self.workers = [self.project.start(self.queue.worker) for _ in range(count)]
         self.until(lambda: self.project.lines("ready").count("worker") == expected)
 
     def stop_workers(self) -> None:

@@ -1,5 +1,6 @@
 """The Celery recipe, with a record of its events. As a program, it enqueues each line `URL BODY` of its input."""
 
+import os
 import sys
 
 from celery import signals
@@ -14,6 +15,7 @@ def record(file_name: str, line: str) -> None:
 @signals.task_prerun.connect
 def record_start(args: tuple[str, str, float], **_: object) -> None:
     record("starts", " ".join(map(str, args)))
+    record("pids", str(os.getpid()))
 
 
 @signals.worker_ready.connect

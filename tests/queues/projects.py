@@ -1,13 +1,12 @@
 """A user's project with both recipes and a Redis of its own, and the processes that run in it."""
 
 import os
-import signal
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import redis_server
@@ -62,10 +61,9 @@ class Project:
                 stdout=file,
                 stderr=file,
                 text=True,
-                start_new_session=True,
             )
         self.cleanup.enter_context(process)
-        self.cleanup.callback(kill, process)
+        self.cleanup.callback(process.kill)  # Celery's pool ends with its parent.
         return process
 
     def until(self, condition: Callable[[], object]) -> None:
@@ -74,13 +72,6 @@ class Project:
             if time.monotonic() > ends_s:
                 raise TimeoutError("\n".join(["the log ends with:", *self.lines("log")[-40:]]))
             time.sleep(0.05)
-
-
-def kill(process: "subprocess.Popen[str]") -> None:
-    """Kills a process with its children, such as Celery's pool."""
-    if process.poll() is None:
-        with suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
 
 
 @contextmanager

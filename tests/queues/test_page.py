@@ -28,7 +28,7 @@ def test_the_receiver_prints_every_webhook(on_both_queues):
         save_files(project)
         receiver, worker, send = PAGE.section(f"Send webhooks with {queue.name}").block("sh", "receiver").splitlines()
         # By default Celery starts a process for each CPU.
-        project.start(f"{worker} --concurrency 2" if queue is CELERY else worker)
+        running = project.start(f"{worker} --concurrency 2" if queue is CELERY else worker)
         project.start(receiver, output="received")
         project.until(lambda: project.lines("received"))
         if queue is CELERY:
@@ -39,6 +39,9 @@ def test_the_receiver_prints_every_webhook(on_both_queues):
         project.until(lambda: expected <= {line.partition(" ")[2] for line in project.lines("received")})
         for line in [*project.lines("received")[1:], *PAGE.block("text").splitlines()]:
             assert PRINTED.fullmatch(line)
+
+        running.terminate()
+        assert running.wait(PATIENCE_S) == 0
 
     on_both_queues(scenario)
 

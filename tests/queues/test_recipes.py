@@ -1,5 +1,7 @@
 """The recipes in examples/queues, on the real queues. Load may delay any step, so the tests assert order and counts."""
 
+import os
+import signal
 import time
 from collections import Counter
 
@@ -97,8 +99,8 @@ def test_jobs_outlast_an_outage_of_the_limiters_store_and_a_failed_request(on_bo
         run.start_workers()
         project.redis.kill()
         run.enqueue(run.busy, jobs)
-        # If denials counted as failures, the sixth would end a job.
-        run.until(lambda: run.busy.arrivals or max(Counter(body for body, _ in run.starts()).values(), default=0) > 6)
+        # If denials counted as failures, the eleventh would end a job.
+        run.until(lambda: run.busy.arrivals or max(Counter(body for body, _ in run.starts()).values(), default=0) > 11)
         assert run.busy.arrivals == []
 
         run.busy.fails = lambda body: all(arrival.body != body for arrival in run.busy.arrivals)
@@ -107,6 +109,38 @@ def test_jobs_outlast_an_outage_of_the_limiters_store_and_a_failed_request(on_bo
         assert len(run.busy.answered(500)) == jobs
 
     on_both_queues(scenario)
+
+
+def test_celery_reads_past_a_backlog_at_a_high_rate():
+    jobs = 2000
+    with new_project() as project:
+        project.copy(EXAMPLES / "celery_webhooks.py", {"PER_SECOND = 20": "PER_SECOND = 50"})
+        run = Deployment(CELERY, project)
+        run.start_workers(count=1)
+        run.enqueue(run.busy, jobs)
+        run.enqueue(run.quiet, 1)
+        run.until_delivered(run.quiet, 1)
+
+        # A worker that reads only as fast as it sends reaches the quiet host's task last.
+        assert len(run.busy.delivered()) < 0.9 * jobs
+
+
+def test_celery_sends_a_webhook_again_if_its_pool_process_is_killed():
+    with new_project() as project:
+        run = Deployment(CELERY, project)
+
+        def kill_first_sender(_: str) -> bool:
+            is_first = not run.busy.arrivals
+            if is_first:
+                os.kill(int(project.lines("pids")[-1]), signal.SIGKILL)
+            return is_first
+
+        run.busy.fails = kill_first_sender
+        run.start_workers()
+        run.enqueue(run.busy, 1)
+        run.until_delivered(run.busy, 1)
+
+        assert [arrival.status for arrival in run.busy.arrivals] == [500, 200]
 
 
 def test_celery_postpones_a_task_whose_turn_is_beyond_the_longest_countdown():
