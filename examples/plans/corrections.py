@@ -11,10 +11,12 @@ import sqlite3
 from collections.abc import Generator
 from contextlib import closing, contextmanager
 from datetime import datetime, timezone
+from pathlib import Path
 
 from ratelimit import SharedLimiter
 
-DATABASE = "billing.db"  # Stands in for your database, which all workers and jobs must share.
+# Stands in for your database, which all workers and jobs must share.
+DATABASE = Path(__file__).with_name("billing.db")
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS ledger (customer TEXT, month TEXT, permits INTEGER, PRIMARY KEY (customer, month));
 CREATE TABLE IF NOT EXISTS corrections (
@@ -34,7 +36,8 @@ MAX_LIMIT = 2**32 - 1
 
 @contextmanager
 def database() -> Generator[sqlite3.Connection]:
-    with closing(sqlite3.connect(DATABASE, isolation_level=None)) as connection:
+    # Under load, a wait for SQLite's lock can exceed the default of 5 seconds.
+    with closing(sqlite3.connect(DATABASE, timeout=60, isolation_level=None)) as connection:
         connection.executescript(SCHEMA)
         yield connection
 

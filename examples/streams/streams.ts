@@ -73,7 +73,8 @@ function validate(request: Request, response: Response, next: NextFunction): voi
   const hasMessages = Array.isArray(body.messages) && body.messages.length >= 1 && body.messages.every(isMessage);
   const hasMaxTokens = Number.isInteger(maxTokens) && maxTokens >= 1 && maxTokens <= 4096;
   if (!hasMessages || !hasMaxTokens || body.stream !== true) {
-    response.sendStatus(422);
+    const message = "Send text messages, with stream: true and max_tokens from 1 to 4096.";
+    response.status(422).json({ error: { message, type: "invalid_request_error" } });
     return;
   }
   // Other properties are not counted, so they must not reach the model.
@@ -151,7 +152,7 @@ app.post(
   "/v1/chat/completions",
   authenticate,
   rateLimit(calls, { key, onDenied }),
-  express.json(),
+  express.json({ limit: "1mb" }), // The default of 100 kB is less than the largest plan allows.
   validate,
   tokens,
   settleAtEnd, // Before the concurrency limit.

@@ -104,13 +104,21 @@ test("the example's request reserves 503 tokens, and costs 23", async (context) 
   await settlesAt(23);
 });
 
+test("a prompt above Express's default of 100 kB reaches the limit", async (context) => {
+  const { ask } = await startGateway(context);
+  const response = await ask({ prompt: "word ".repeat(60_000) });
+  assert.equal(JSON.parse(response.body).error.code, "request_too_large");
+});
+
 test("an invalid body costs no tokens", async (context) => {
   const { ask, used, models } = await startGateway(context);
   const bodies = [-5, 0, 4097, 2 ** 40, 1.5, "many", null].map((value) => ({ prompt: "a", max_tokens: value }));
   bodies.push({ prompt: "a", max_completion_tokens: 4097 }, { prompt: "a", stream: undefined }, { prompt: 1 });
   for (const messages of [[], [null], "a", [{ role: "a long text", content: "a" }]]) bodies.push({ messages });
   for (const body of [...bodies, "{}", "[]", ""]) {
-    assert.equal((await ask(body)).status, 422);
+    const response = await ask(body);
+    assert.equal(response.status, 422);
+    assert.match(JSON.parse(response.body).error.message, /stream: true/);
   }
   assert.equal((await ask("{")).status, 400);
   assert.equal((await ask({ prompt: "a" }, "stranger")).status, 401);
