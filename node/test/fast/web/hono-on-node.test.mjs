@@ -45,6 +45,16 @@ test("the headers of an older draft leave the handler's own alone", async (conte
 });
 
 const key = () => "ada";
+test("Hono: a handler that writes its status late can refund by itself", async (context) => {
+  const limit = rateLimit("sliding 2/day", { key });
+  const app = new Hono().use(limit).get("/*", async (request) => {
+    await limit.refund(request);
+    setTimeout(() => request.env.outgoing.writeHead(200).end(), 10);
+    return RESPONSE_ALREADY_SENT;
+  });
+  assert.deepEqual(await statuses(await serve(context, app), "/", 3), [200, 200, 200]);
+});
+
 const STYLES = {
   Hono: (limit, options, handler) =>
     new Hono().use(rateLimit(limit, options)).get("/*", ({ req, env }) => handler(req.raw, env)),
