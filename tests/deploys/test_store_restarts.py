@@ -74,11 +74,15 @@ class StoreRestarts(Processes):
         wait_for("done", 1)
 
         tokens = ratelimit.shared("sliding 100000/day by hour", name="tokens", store=url, deadline_ms=60_000)
+
+        # A job in doubt has only its estimate, only its excess, or neither. Nothing counts twice.
+        def unexplained(wrong):
+            return {key: used for key, used in wrong.items() if used not in (0, 1000, costs[key] - 1000)}
+
+        # A queued charge is resent in parts, so a key can have only half of it for a moment.
         wrong, give_up = dict.fromkeys(costs), time.monotonic() + 60
-        while len(wrong) > MAX_IN_DOUBT and time.monotonic() < give_up:
+        while (len(wrong) > MAX_IN_DOUBT or unexplained(wrong)) and time.monotonic() < give_up:
             time.sleep(0.25)
             wrong = {key: used for key, cost in costs.items() if (used := tokens.usage(key)[0].used) != cost}
         self.assertLessEqual(len(wrong), MAX_IN_DOUBT, wrong)
-        # A job in doubt has only its estimate, only its excess, or neither. Nothing counts twice.
-        for key, used in wrong.items():
-            self.assertIn(used, (0, 1000, costs[key] - 1000), key)
+        self.assertEqual(unexplained(wrong), {})
