@@ -163,7 +163,6 @@ test-databases: ## The examples of your own database, on SQLite, MariaDB and Mem
 test-proxies: ## The manual's limits behind nginx, and with the headers of hosting platforms
 test-logins: ## The login examples in Python and JavaScript, on the real frameworks and authentication libraries
 test-logins-compiled: ## The same table for the logins in Go, Java and Rust
-test-queues: ## The guide to job queues and its examples, on BullMQ and Celery
 test-cluster-model: ## Model checking of the cluster protocol, over every order of events
 
 ##@ The burst tests, which need an idle machine. `make test-all` runs them last
@@ -175,6 +174,7 @@ test-burst-javascript: ## In JavaScript
 test-burst-deploys: ## In processes that are frozen, or whose clocks jump
 test-burst-recovery: ## The recovery of Redis and PostgreSQL from a spike
 test-cluster: ## The cluster example: a rolling restart of real servers
+test-queues: ## The guide to job queues and its examples, on BullMQ and Celery
 
 ##@ Other systems, tested on x86-64 Linux before a release
 

@@ -226,9 +226,6 @@ REST = {
         "go pkg-config javac maven redis-server",
         "build-wheel build-venv-all build-examples",
     ),
-    "test-queues": Step(
-        NO_EXTRA_CAS + pytest("../tests/queues"), "build-wheel build-venv-all build-npm build-queues", "redis-server"
-    ),
     "test-wasi": Step(
         f"export COMMAND_BUILD=wasm; {node_test('packaging/command.test.mjs')}", "build-npm-archives build-wasi"
     ),
@@ -319,6 +316,12 @@ BURST = {
         runs_alone=True,
     ),
     "test-cluster": Step('"$CARGO_TARGET_DIR/debug/example-cluster"', "build-examples", runs_alone=True),
+    "test-queues": Step(
+        NO_EXTRA_CAS + pytest("../tests/queues"),
+        "build-wheel build-venv-all build-npm build-queues",
+        "redis-server",
+        runs_alone=True,
+    ),
 }
 
 PLATFORMS = {
