@@ -1,6 +1,6 @@
 //! One attempt to take a place: a single request to the store, under an ID of its own.
 
-use super::grants::{Grant, Grants, Receipt};
+use super::grants::{Grant, Grants, StoredLease};
 use super::view::{AttemptOutcome, View, denied};
 use crate::decision::DecidedBy;
 use crate::driver::{Sleep, StoreRequest};
@@ -14,7 +14,7 @@ pub(super) struct Attempt {
     view: Arc<View>,
     key: OwnedKey,
     /// `None` once the attempt has ended.
-    put: Option<(StoreRequest, Receipt)>,
+    put: Option<(StoreRequest, StoredLease)>,
     timeout_ms: u64,
     sent_ms: u64,
     /// When it was sent, by the steady clock.
@@ -43,19 +43,19 @@ impl Attempt {
 
     fn send(view: &Arc<View>, key: KeyRef<'_>, timeout_ms: u64, is_second_try: bool) -> Attempt {
         let (sent_ms, began_ms) = (view.store().now_ms(), view.store().steady_ms());
-        let mut receipt = view.store().new_receipt();
-        let request = view.limiter.attempt_in_store(receipt.begin_put(key), timeout_ms);
+        let mut stored = view.store().new_stored_lease();
+        let request = view.limiter.attempt_in_store(stored.begin_put(key), timeout_ms);
         let (view, key) = (Arc::clone(view), OwnedKey::new(key));
-        Attempt { view, key, put: Some((request, receipt)), timeout_ms, sent_ms, began_ms, is_second_try }
+        Attempt { view, key, put: Some((request, stored)), timeout_ms, sent_ms, began_ms, is_second_try }
     }
 
     pub(super) fn poll(&mut self, waker: &Waker) -> Result<AttemptOutcome, Sleep> {
-        let Some((request, receipt)) = &mut self.put else { return Err(Sleep(None)) };
+        let Some((request, stored)) = &mut self.put else { return Err(Sleep(None)) };
         let result = request.poll(waker)?;
-        let mut receipt = *receipt;
+        let mut stored = *stored;
         let (view, key) = (&self.view, self.key.as_key());
         if result.is_err() && request.may_have_run() {
-            view.releaser().release_later(key, receipt, request);
+            view.releaser().release_later(key, stored, request);
         }
         self.put = None;
         view.ledger().outage.observe(&result, self.began_ms, view.store().steady_ms());
@@ -71,12 +71,12 @@ impl Attempt {
             return Ok(AttemptOutcome::Denied(denied(decision.kind, decision)));
         }
 
-        receipt.end_put(Some(decision));
+        stored.end_put(Some(decision));
         let now_ms = view.store().now_ms();
         if !view.store().has_expired(self.sent_ms, now_ms) {
-            return Ok(AttemptOutcome::Granted(Grant { decision, receipt, sent_ms: self.sent_ms }));
+            return Ok(AttemptOutcome::Granted(Grant { decision, stored, sent_ms: self.sent_ms }));
         }
-        view.releaser().discard(key, receipt);
+        view.releaser().discard(key, stored);
         if self.is_second_try {
             return Ok(AttemptOutcome::Denied(view.denial(DecidedBy::Nobody, now_ms)));
         }
@@ -90,12 +90,12 @@ impl Drop for Attempt {
         let put = self.put.take();
         if self.view.store().is_inherited() {
             mem::forget((put, Arc::clone(&self.view)));
-        } else if let Some((request, receipt)) = put
+        } else if let Some((request, stored)) = put
             && request.may_have_run()
         {
             // The put goes first, in case its client only sends it in the background.
             drop(request);
-            self.view.releaser().discard(self.key.as_key(), receipt);
+            self.view.releaser().discard(self.key.as_key(), stored);
         }
     }
 }

@@ -32,13 +32,13 @@ impl Grants {
 #[derive(Clone, Copy)]
 pub(super) struct Grant {
     pub(super) decision: Decision,
-    pub(super) receipt: Receipt,
+    pub(super) stored: StoredLease,
     pub(super) sent_ms: u64,
 }
 
 /// What the store may have of one lease or attempt.
 #[derive(Clone, Copy)]
-pub(super) enum Receipt {
+pub(super) enum StoredLease {
     WithId {
         id: LeaseId,
         was_granted: bool,
@@ -48,41 +48,41 @@ pub(super) enum Receipt {
     Anonymous(Option<Decision>),
 }
 
-impl Receipt {
+impl StoredLease {
     /// Returns the request that takes or renews the grant. It counts as unanswered until it is recorded otherwise.
     pub(super) fn begin_put<'a>(&mut self, key: KeyRef<'a>) -> Query<KeyRef<'a>> {
         match self {
-            Receipt::WithId { id, unanswered_puts, .. } => {
+            StoredLease::WithId { id, unanswered_puts, .. } => {
                 *unanswered_puts += 1;
                 Query::Lease { key, id: *id, action: LeaseAction::Put }
             }
-            Receipt::Anonymous(_) => Query::Apply(Operation::Decide { key, cost: 1, take: true }),
+            StoredLease::Anonymous(_) => Query::Apply(Operation::Decide { key, cost: 1, take: true }),
         }
     }
 
     /// Records that a put has been answered, or was never sent. Returns the grant that the new one replaces.
-    pub(super) fn end_put(&mut self, grant: Option<Decision>) -> Option<Receipt> {
+    pub(super) fn end_put(&mut self, grant: Option<Decision>) -> Option<StoredLease> {
         match self {
-            Receipt::WithId { was_granted, unanswered_puts, .. } => {
+            StoredLease::WithId { was_granted, unanswered_puts, .. } => {
                 *was_granted |= grant.is_some();
                 *unanswered_puts -= 1;
                 None
             }
-            Receipt::Anonymous(current) => current.replace(grant?).map(|old| Receipt::Anonymous(Some(old))),
+            StoredLease::Anonymous(current) => current.replace(grant?).map(|old| StoredLease::Anonymous(Some(old))),
         }
     }
 
     pub(super) fn has_unanswered_put(self) -> bool {
-        matches!(self, Receipt::WithId { unanswered_puts: 1.., .. })
+        matches!(self, StoredLease::WithId { unanswered_puts: 1.., .. })
     }
 
     /// Returns whether its release is only a precaution, because the store has never confirmed a grant.
     pub(super) fn is_tombstone(self) -> bool {
-        matches!(self, Receipt::WithId { was_granted: false, .. })
+        matches!(self, StoredLease::WithId { was_granted: false, .. })
     }
 
     pub(super) fn can_repeat_release(self) -> bool {
-        matches!(self, Receipt::WithId { .. })
+        matches!(self, StoredLease::WithId { .. })
     }
 }
 

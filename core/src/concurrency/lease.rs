@@ -1,6 +1,6 @@
 //! A held place.
 
-use super::grants::{Grants, Receipt};
+use super::grants::{Grants, StoredLease};
 use super::groups::LASTING_LOOP;
 use super::pool::Pool;
 use super::renewal::next_renewal_ms;
@@ -29,19 +29,19 @@ pub struct Lease {
 }
 
 impl Lease {
-    /// Creates a lease. Without a `receipt`, the store learns of it from its first renewal.
+    /// Creates a lease. Without `stored`, the store learns of it from its first renewal.
     pub(super) fn new(
         pool: &Arc<Pool>,
         key: KeyRef<'_>,
         row: RowId,
         decision: Decision,
-        receipt: Option<Receipt>,
+        stored: Option<StoredLease>,
         acquired_ms: u64,
     ) -> Lease {
         let claim = (pool.store.grants != Grants::None).then(|| {
-            let due_ms = acquired_ms + next_renewal_ms(pool.store.lease_ms, receipt.is_some());
-            let receipt = Some(receipt.unwrap_or_else(|| pool.store.new_receipt()));
-            let state = Lock::new(ClaimState { receipt, due_ms, loop_id: LASTING_LOOP, schedule: None });
+            let due_ms = acquired_ms + next_renewal_ms(pool.store.lease_ms, stored.is_some());
+            let stored = Some(stored.unwrap_or_else(|| pool.store.new_stored_lease()));
+            let state = Lock::new(ClaimState { stored, due_ms, loop_id: LASTING_LOOP, schedule: None });
             let number = pool.ledger.next_arrival();
             Arc::new(Claim { key: OwnedKey::new(key), number, row, acquired_ms, state })
         });
@@ -138,13 +138,13 @@ impl Lease {
     /// Stops the renewal, and starts the release in the store.
     fn release_in_store(&self, claim: &Claim) -> Call<()> {
         let mut state = claim.state.lock();
-        let (receipt, schedule, due_ms) = (state.receipt.take(), state.schedule.take(), state.due_ms);
+        let (stored, schedule, due_ms) = (state.stored.take(), state.schedule.take(), state.due_ms);
         let loop_id = state.loop_id;
         drop(state);
-        let call = match receipt {
+        let call = match stored {
             // After a clear, an anonymous grant of the same millisecond belongs to another lease.
-            Some(receipt) if receipt.can_repeat_release() || !self.pool.ledger.was_cleared_since(claim.number) => {
-                self.pool.releaser.release(claim.key.as_key(), receipt, schedule.as_ref(), loop_id)
+            Some(stored) if stored.can_repeat_release() || !self.pool.ledger.was_cleared_since(claim.number) => {
+                self.pool.releaser.release(claim.key.as_key(), stored, schedule.as_ref(), loop_id)
             }
             _ => Call::done(()),
         };

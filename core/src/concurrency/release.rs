@@ -1,6 +1,6 @@
 //! Freeing a grant: the first try, and the queue entry that outlives it if the store does not confirm.
 
-use super::grants::Receipt;
+use super::grants::StoredLease;
 use super::groups::LASTING_LOOP;
 use super::release_queue::{Delivery, UnconfirmedRelease};
 use super::release_request::{AwaitedRelease, ReleaseRequest};
@@ -35,7 +35,7 @@ impl Releaser {
     pub(super) fn release(
         &self,
         key: KeyRef<'_>,
-        receipt: Receipt,
+        stored: StoredLease,
         schedule: Option<&Arc<Schedule>>,
         loop_id: u64,
     ) -> Call<()> {
@@ -46,7 +46,7 @@ impl Releaser {
             _ => &self.schedule,
         };
         let state = Delivery::InFlight { until_ms: self.store.steady_ms() + self.store.deadline_ms() };
-        let Some(release) = self.queue_release(key, receipt, schedule, loop_id, state) else { return Call::done(()) };
+        let Some(release) = self.queue_release(key, stored, schedule, loop_id, state) else { return Call::done(()) };
         let call = AwaitedRelease(ReleaseRequest::send(&self.store, schedule, release));
         if self.store.wide.is_remote() {
             return Call::running(call);
@@ -56,15 +56,15 @@ impl Releaser {
     }
 
     /// Frees a grant that has not become a lease.
-    pub(super) fn discard(&self, key: KeyRef<'_>, receipt: Receipt) {
-        drop(self.release(key, receipt, None, LASTING_LOOP));
+    pub(super) fn discard(&self, key: KeyRef<'_>, stored: StoredLease) {
+        drop(self.release(key, stored, None, LASTING_LOOP));
     }
 
     /// Frees what a failed attempt may have taken. It is not sent yet, because a blocking client would make the caller
     /// wait for the failed store again.
-    pub(super) fn release_later(&self, key: KeyRef<'_>, receipt: Receipt, put: &mut StoreRequest) {
+    pub(super) fn release_later(&self, key: KeyRef<'_>, stored: StoredLease, put: &mut StoreRequest) {
         let state = Delivery::Due { since_ms: self.store.steady_ms() };
-        if let Some(release) = self.queue_release(key, receipt, &self.schedule, LASTING_LOOP, state) {
+        if let Some(release) = self.queue_release(key, stored, &self.schedule, LASTING_LOOP, state) {
             self.schedule.forget_when_freed(release.number, put);
         }
     }
@@ -86,18 +86,18 @@ impl Releaser {
     fn queue_release(
         &self,
         key: KeyRef<'_>,
-        receipt: Receipt,
+        stored: StoredLease,
         schedule: &Arc<Schedule>,
         loop_id: u64,
         state: Delivery,
     ) -> Option<UnconfirmedRelease> {
-        self.store.release_query(key, receipt)?;
+        self.store.release_query(key, stored)?;
         // A worker's request cannot last that long.
-        let outlasts_pause = receipt.has_unanswered_put() && !schedule.is_for_one_lease;
+        let outlasts_pause = stored.has_unanswered_put() && !schedule.is_for_one_lease;
         let resend_ms = if outlasts_pause { self.store.lease_ms.max(LONG_FREEZE_MS) } else { self.store.lease_ms };
         let ends_ms = self.store.steady_ms() + resend_ms;
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
-        let release = UnconfirmedRelease { number, key: OwnedKey::new(key), receipt, loop_id, ends_ms };
+        let release = UnconfirmedRelease { number, key: OwnedKey::new(key), stored, loop_id, ends_ms };
         // A store on this machine replies at once, and has no IDs.
         if !self.store.wide.is_remote() {
             return Some(release);

@@ -1,6 +1,6 @@
 //! The releases that the store has not confirmed. Each stays until it does, or its grant has expired.
 
-use super::grants::Receipt;
+use super::grants::StoredLease;
 use crate::key::OwnedKey;
 use crate::sync::Lock;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ const MAX_RELEASES: usize = 20_000;
 pub(super) struct UnconfirmedRelease {
     pub(super) number: u64,
     pub(super) key: OwnedKey,
-    pub(super) receipt: Receipt,
+    pub(super) stored: StoredLease,
     /// The event loop of its lease.
     pub(super) loop_id: u64,
     /// When it is given up.
@@ -97,7 +97,7 @@ impl Releases {
     /// Queues a release. Returns whether the caller has to start or wake a resender.
     pub(super) fn add(&self, release: UnconfirmedRelease, state: Delivery, now_ms: u64) -> bool {
         let mut queue = self.0.lock();
-        let max_releases = if release.receipt.is_tombstone() { MAX_RELEASES / 2 } else { MAX_RELEASES };
+        let max_releases = if release.stored.is_tombstone() { MAX_RELEASES / 2 } else { MAX_RELEASES };
         if queue.entries.len() < max_releases {
             let follows_failure = matches!(state, Delivery::Due { .. });
             queue.entries.insert(release.number, Entry { release, queued_ms: now_ms, follows_failure, state });
@@ -123,10 +123,10 @@ impl Releases {
         self.0.lock().entries.retain(|number, entry| {
             let is_due = entry.state.due_ms() <= now_ms;
             let is_lost =
-                matches!(entry.state, Delivery::InFlight { .. }) && !entry.release.receipt.can_repeat_release();
+                matches!(entry.state, Delivery::InFlight { .. }) && !entry.release.stored.can_repeat_release();
             let is_over = now_ms >= entry.release.ends_ms || (is_due && is_lost);
             if is_due && !is_over {
-                due.insert((entry.release.receipt.is_tombstone(), entry.state.due_ms(), *number));
+                due.insert((entry.release.stored.is_tombstone(), entry.state.due_ms(), *number));
             }
             !is_over
         });

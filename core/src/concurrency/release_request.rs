@@ -27,7 +27,7 @@ impl ReleaseRequest {
         schedule: &Arc<Schedule>,
         release: UnconfirmedRelease,
     ) -> Option<ReleaseRequest> {
-        let query = store.release_query(release.key.as_key(), release.receipt)?;
+        let query = store.release_query(release.key.as_key(), release.stored)?;
         let request = store.wide.release_in_store(query);
         Some(ReleaseRequest { store: Arc::clone(store), schedule: Arc::clone(schedule), release, request })
     }
@@ -42,7 +42,7 @@ impl ReleaseRequest {
     }
 
     pub(super) fn is_tombstone(&self) -> bool {
-        self.release.receipt.is_tombstone()
+        self.release.stored.is_tombstone()
     }
 
     pub(super) fn was_sent(&self) -> bool {
@@ -51,7 +51,7 @@ impl ReleaseRequest {
 
     /// Returns whether the release is tried again if this try fails.
     fn can_repeat(&self) -> bool {
-        self.release.receipt.can_repeat_release() || !self.was_sent()
+        self.release.stored.can_repeat_release() || !self.was_sent()
     }
 
     /// Returns the failure, if there is one. It runs no user code.

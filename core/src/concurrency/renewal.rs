@@ -1,6 +1,6 @@
 //! One renewal: a put in the wide limiter, where a lease that the store has lost also fits above the limit.
 
-use super::grants::{Grants, Receipt};
+use super::grants::{Grants, StoredLease};
 use super::pool::Pool;
 use super::schedule::{Claim, Schedule};
 use super::store::Store;
@@ -39,7 +39,7 @@ impl Renewal {
         if !ledger.rows.contains(claim.row) {
             return None;
         }
-        let query = claim.state.lock().receipt.as_mut()?.begin_put(claim.key.as_key());
+        let query = claim.state.lock().stored.as_mut()?.begin_put(claim.key.as_key());
         // If it ended at the deadline, a slow store would renew nothing.
         let left_ms = next_renewal_ms(store.lease_ms, true).max(store.deadline_ms());
         let put = store.wide.ask_store(query, store.wide.check_timeout_ms(Some(left_ms)));
@@ -63,11 +63,11 @@ impl Renewal {
 
         let mut state = self.claim.state.lock();
         state.due_ms = from_ms + next_renewal_ms(store.lease_ms, grant.is_some());
-        let unused = match &mut state.receipt {
-            Some(receipt @ Receipt::WithId { .. }) if !is_valid => Some(*receipt),
-            Some(receipt) if is_valid && has_ended => receipt.end_put(grant),
+        let unused = match &mut state.stored {
+            Some(stored @ StoredLease::WithId { .. }) if !is_valid => Some(*stored),
+            Some(stored) if is_valid && has_ended => stored.end_put(grant),
             // The lease has ended meanwhile. If it had an ID, its release has left a tombstone.
-            _ => (store.grants != Grants::WithIds).then_some(Receipt::Anonymous(grant)),
+            _ => (store.grants != Grants::WithIds).then_some(StoredLease::Anonymous(grant)),
         };
         let loop_id = state.loop_id;
         drop(state);

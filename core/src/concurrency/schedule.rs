@@ -2,7 +2,7 @@
 //!
 //! A pool has one schedule. In an edge worker each lease has its own, because timers end with their request.
 
-use super::grants::Receipt;
+use super::grants::StoredLease;
 use super::groups::{Groups, LASTING_LOOP};
 use super::release_queue::Releases;
 use super::rows::RowId;
@@ -26,7 +26,7 @@ pub(super) struct Claim {
 
 pub(super) struct ClaimState {
     /// `None` after the release.
-    pub(super) receipt: Option<Receipt>,
+    pub(super) stored: Option<StoredLease>,
     pub(super) due_ms: u64,
     /// Selects its group in the schedule.
     pub(super) loop_id: u64,

@@ -1,6 +1,6 @@
 //! The store of a concurrency limit as one process sees it: what it can do, its IDs, and its time.
 
-use super::grants::{Grants, Receipt, hashed_id};
+use super::grants::{Grants, StoredLease, hashed_id};
 use crate::clock::Clock;
 use crate::driver::{LeaseAction, LeaseId, Query, Supervisor, Transport};
 use crate::hash::Seed;
@@ -46,23 +46,25 @@ impl Store {
         self.wide.settings().deadline_ms
     }
 
-    /// Returns the receipt of a lease that the store has not heard of.
-    pub(super) fn new_receipt(&self) -> Receipt {
+    /// Returns the state of a lease that the store has not heard of.
+    pub(super) fn new_stored_lease(&self) -> StoredLease {
         match self.grants {
-            Grants::WithIds => Receipt::WithId { id: self.random_id(), was_granted: false, unanswered_puts: 0 },
-            Grants::None | Grants::Anonymous => Receipt::Anonymous(None),
+            Grants::WithIds => StoredLease::WithId { id: self.random_id(), was_granted: false, unanswered_puts: 0 },
+            Grants::None | Grants::Anonymous => StoredLease::Anonymous(None),
         }
     }
 
     /// Returns the request that frees what the store may have, or `None` if it has nothing.
-    pub(super) fn release_query<'a>(&self, key: KeyRef<'a>, receipt: Receipt) -> Option<Query<KeyRef<'a>>> {
-        match receipt {
-            Receipt::WithId { id, unanswered_puts: 1.., .. } => {
+    pub(super) fn release_query<'a>(&self, key: KeyRef<'a>, stored: StoredLease) -> Option<Query<KeyRef<'a>>> {
+        match stored {
+            StoredLease::WithId { id, unanswered_puts: 1.., .. } => {
                 Some(Query::Lease { key, id, action: LeaseAction::Bury })
             }
-            Receipt::WithId { id, was_granted: true, .. } => Some(Query::Lease { key, id, action: LeaseAction::Drop }),
-            Receipt::Anonymous(Some(grant)) => Some(Query::Apply(self.wide.rollback_of(key, grant))),
-            Receipt::WithId { .. } | Receipt::Anonymous(None) => None,
+            StoredLease::WithId { id, was_granted: true, .. } => {
+                Some(Query::Lease { key, id, action: LeaseAction::Drop })
+            }
+            StoredLease::Anonymous(Some(grant)) => Some(Query::Apply(self.wide.rollback_of(key, grant))),
+            StoredLease::WithId { .. } | StoredLease::Anonymous(None) => None,
         }
     }
 

@@ -93,10 +93,10 @@ impl View {
             Ok((row, held)) => {
                 let remaining = grant.decision.remaining.min(limit - held);
                 let decision = Decision { remaining, reset_after_ms: WAIT_MS, ..grant.decision };
-                Ok(Lease::new(&self.pool, key, row, decision, Some(grant.receipt), grant.sent_ms))
+                Ok(Lease::new(&self.pool, key, row, decision, Some(grant.stored), grant.sent_ms))
             }
             Err(kind) => {
-                self.releaser().discard(key, grant.receipt);
+                self.releaser().discard(key, grant.stored);
                 Err(denied(kind, grant.decision))
             }
         }

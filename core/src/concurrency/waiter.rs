@@ -145,7 +145,7 @@ impl Waiter {
     pub(super) fn take_grant(&self) -> Option<Lease> {
         while let Some(grant) = self.with_line(WaitingLine::take_grant) {
             if self.view.store().has_expired(grant.sent_ms, self.view.store().now_ms()) {
-                self.view.releaser().discard(self.key(), grant.receipt);
+                self.view.releaser().discard(self.key(), grant.stored);
             } else if let Ok(lease) = self.view.admit(self.key(), grant) {
                 return Some(lease);
             }
@@ -172,7 +172,7 @@ impl Drop for Waiter {
         } else if self.membership != Membership::Outside {
             let (unused, _waker) = self.advance_line(|line, arrival| line.leave(arrival, self.room));
             if let Some(grant) = unused {
-                self.view.releaser().discard(self.key(), grant.receipt);
+                self.view.releaser().discard(self.key(), grant.stored);
             }
         }
     }
