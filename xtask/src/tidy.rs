@@ -6,8 +6,14 @@ use crate::tree::Tree;
 
 type Rule = fn(&Tree) -> Vec<Finding>;
 
-const RULES: [Rule; 5] =
-    [rule::arrows::check, rule::links::check, rule::signals::check, rule::targets::check, rule::version::check];
+const RULES: [Rule; 6] = [
+    rule::arrows::check,
+    rule::links::check,
+    rule::methods::check,
+    rule::signals::check,
+    rule::targets::check,
+    rule::version::check,
+];
 
 /// Applies all rules to all files.
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {

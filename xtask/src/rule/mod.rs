@@ -2,6 +2,7 @@
 
 pub(crate) mod arrows;
 pub(crate) mod links;
+pub(crate) mod methods;
 pub(crate) mod signals;
 pub(crate) mod targets;
 pub(crate) mod version;
