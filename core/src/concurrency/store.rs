@@ -5,6 +5,7 @@ use crate::clock::Clock;
 use crate::driver::{LeaseAction, LeaseId, Query, Supervisor, Transport};
 use crate::hash::Seed;
 use crate::key::KeyRef;
+use crate::operation::Operation;
 use crate::queue::late_timers::bounded_timer_ms;
 use alloc::sync::Arc;
 use core::sync::atomic::{AtomicUsize, Ordering};
@@ -63,7 +64,7 @@ impl Store {
             StoredLease::WithId { id, was_granted: true, .. } => {
                 Some(Query::Lease { key, id, action: LeaseAction::Drop })
             }
-            StoredLease::Anonymous(Some(grant)) => Some(Query::Apply(self.wide.rollback_of(key, grant))),
+            StoredLease::Anonymous(Some(decision)) => Some(Query::Apply(Operation::Refund { key, decision })),
             StoredLease::WithId { .. } | StoredLease::Anonymous(None) => None,
         }
     }

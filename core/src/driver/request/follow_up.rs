@@ -110,7 +110,9 @@ impl InFlight {
             return;
         }
         let (query, mode) = match (self.lease_id, self.mode) {
-            (None, _) => (Query::Apply(supervisor.rollback_of(key, grant)), Mode::Rollback { left_ms: i64::MAX }),
+            (None, _) => {
+                (Query::Apply(Operation::Refund { key, decision: grant }), Mode::Rollback { left_ms: i64::MAX })
+            }
             // The attempt to take this lease was cancelled, and its release already follows on the same connection.
             (Some(_), _) if self.on_freed.is_none() && supervisor.profile.transport.has_connections() => return,
             (Some(id), Mode::LeaseAttempt { .. }) => {

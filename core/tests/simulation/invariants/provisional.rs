@@ -115,7 +115,7 @@ fn was_provisional(history: &History<'_>, denial: &Request) -> bool {
         is_granted && !grant.is_late && grant.is_confirmed() && (grant.applied..until).contains(&denial.applied)
     };
     of_key().any(|rollback| {
-        let Operation::Release { decision, .. } = rollback.operation else { return false };
+        let Operation::Refund { decision, .. } = rollback.operation else { return false };
         let is_of_other = rollback.call != denial.call
             && history.calls[rollback.call].is(&[Verb::CheckAll, Verb::ConsumeAll])
             && !rollback.is_background;
