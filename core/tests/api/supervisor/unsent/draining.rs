@@ -4,6 +4,7 @@ use super::{charge, charge_key, recover, refused, settle, start_resend, used};
 use crate::supervisor::world::{World, done};
 use ratelimit_core::driver::OnFailure::{Allow, Local};
 use ratelimit_core::driver::{Failure, Transport};
+use std::sync::atomic::Ordering;
 use std::task::Waker;
 use std::time::Duration;
 
@@ -162,4 +163,22 @@ fn a_full_list_makes_room_when_its_writes_expire() {
     world.advance(60_000);
     let _ = charge(&world, 500, refused());
     assert_eq!(world.limit.unsent_writes(), 1);
+}
+
+#[test]
+fn an_outage_of_the_only_server_costs_as_little_with_many_writes_as_with_one() {
+    let lookups = |writes: u32| {
+        let world = World::new("10000/day", Local);
+        world.lose_connections(5);
+        for key in 0..writes {
+            let _ = charge_key(&world, &key.to_string(), 1, None);
+        }
+        world.server.lookups.store(0, Ordering::Relaxed);
+        for _ in 0..4 {
+            world.run_tasks();
+            world.advance(250);
+        }
+        world.server.lookups.load(Ordering::Relaxed)
+    };
+    assert_eq!(lookups(300), lookups(1));
 }
