@@ -182,3 +182,57 @@ fn an_outage_of_the_only_server_costs_as_little_with_many_writes_as_with_one() {
     };
     assert_eq!(lookups(300), lookups(1));
 }
+
+/// Returns a limit whose store has just come back, with 3,000 unsent charges on five keys.
+fn with_backlog(transport: Transport) -> World {
+    let world = World::over(transport, "10000/day", Local);
+    world.lose_connections(5);
+    for call in 0..3_000 {
+        let _ = charge_key(&world, ["ada", "bob", "cy", "di", "ed"][call % 5], 1, refused());
+    }
+    world.server.health.answered(world.clock.now_ms(), false);
+    world
+}
+
+/// Answers the requests in flight after 10 ms.
+fn round_trip(world: &World) {
+    world.advance(10);
+    (0..world.open()).for_each(|_| world.answer(0, None));
+    world.run_tasks();
+}
+
+#[test]
+fn an_exit_sends_a_small_backlog_in_about_a_second() {
+    let world = with_backlog(Transport::Connections);
+    world.limit.hurry_resends();
+    (0..150).for_each(|_| round_trip(&world));
+    assert_eq!((used(&world), world.limit.unsent_writes()), (600, 0));
+}
+
+#[test]
+fn ready_sends_a_small_backlog_within_its_timeout_or_about_a_second() {
+    for transport in [Transport::Connections, Transport::UnknownShards] {
+        for timeout in [Some(Duration::from_secs(1)), None] {
+            let world = with_backlog(transport);
+            let mut call = world.handle.start_ready(timeout);
+            while call.poll(Waker::noop()).into_result().is_err() {
+                round_trip(&world);
+            }
+            assert_eq!((used(&world), world.limit.unsent_writes()), (600, 0), "{transport:?} {timeout:?}");
+            assert!(world.clock.now_ms() < 1_500, "{} ms", world.clock.now_ms());
+        }
+    }
+}
+
+#[test]
+fn resends_carry_one_call_again_when_ready_has_given_up() {
+    let world = with_backlog(Transport::Connections);
+    let mut call = world.handle.start_ready(Some(Duration::from_millis(100)));
+    while call.poll(Waker::noop()).into_result().is_err() {
+        round_trip(&world);
+    }
+    (0..3).for_each(|_| round_trip(&world));
+    let before = used(&world);
+    (0..5).for_each(|_| round_trip(&world));
+    assert_eq!(used(&world) - before, 1);
+}
