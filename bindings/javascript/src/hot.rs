@@ -132,7 +132,7 @@ fn decide(state: &mut State, bytes: &[u8], slots: &mut Slots, take: bool) -> Res
     })
 }
 
-/// Lets a check or a peek wait in a batch, and has the event loop report the end of its turn.
+/// Lets a check or a peek be buffered in a batch, and has the event loop report the end of its turn.
 #[cfg(not(target_os = "unknown"))]
 fn apply_in_batch(state: &mut State, operation: Operation<KeyRef<'_>>, slots: &mut Slots) -> Result<f64> {
     let (outcome, turn) = ratelimit_any::batched(|| apply(state, operation, slots));

@@ -5,7 +5,7 @@ import { deadlineMs } from "./time.mjs";
 
 export const BUSY = 100;
 
-/** Starts enough checks that later ones wait in a batch. */
+/** Starts enough checks that later ones are buffered in a batch. */
 const keepBusy = (limiter, round) => Array.from({ length: BUSY }, (_, number) => limiter.check(`${round}:${number}`));
 
 export async function callsOfOneKeyStayInOrder(shared, store) {

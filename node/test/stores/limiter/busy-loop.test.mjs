@@ -21,7 +21,7 @@ test("fake timers hold back no check", (context) => {
 
 const skip = process.platform === "win32" && "NOT RUN: on Windows an exit waits for nothing";
 
-test("process.exit() loses no check that waits in a batch", { skip }, async () => {
+test("process.exit() loses no check that is buffered in a batch", { skip }, async () => {
   const program = `
     import { shared } from "ratelimit-rs";
     import { exitWithChecksPending } from "../../support/busy-loop.mjs";

@@ -1,11 +1,11 @@
 //! Hands the checks of a busy event loop to the I/O thread in batches.
 //!
 //! Waking that thread, and its write to the socket, cost more CPU time than the rest of a check. So in a turn of the loop
-//! with many checks, a new one waits for others. Its batch leaves when the first of these happens:
+//! with many checks, a new one is buffered in a batch. The batch leaves when the first of these happens:
 //!
 //! - The batch is full.
 //! - The event loop ends its turn.
-//! - A call that may not wait is sent. It follows the batch, so all calls stay in order.
+//! - A call that cannot be buffered is sent. It follows the batch, so all calls stay in order.
 //! - The I/O thread's timer fires, because the application has blocked its event loop, or is exiting.
 
 #[cfg(test)]
@@ -23,15 +23,15 @@ use std::{fmt, mem};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-/// The period of the timer. tokio rounds it up, so a check of a blocked loop can wait twice as long.
-const MAX_WAIT: Duration = Duration::from_millis(1);
-/// A call waits only if it has at least this long before it expires.
+/// The period of the timer. tokio rounds it up, so a check of a blocked loop can be buffered twice as long.
+const FLUSH_INTERVAL: Duration = Duration::from_millis(1);
+/// A call is buffered only if it has at least this long before it expires.
 const MIN_TIME_LEFT_MS: u64 = 50;
 
 /// How many tasks of [`Batcher::deliver_when_due`] are running in this process.
 static TASKS: AtomicUsize = AtomicUsize::new(0);
 
-/// Returns whether a check may still wait in a batch. Once this is false, the I/O thread has had time to write the last one.
+/// Returns whether a check may still be buffered. Once this is false, the I/O thread has had time to write the last batch.
 #[doc(hidden)]
 pub fn has_batches() -> bool {
     TASKS.load(Ordering::Relaxed) > 0
@@ -67,7 +67,7 @@ impl<Call: Send + 'static> Batcher<Call> {
         Batcher { deliver: Box::new(deliver), batch, pending: Arc::default(), due: Notify::new() }
     }
 
-    /// Delivers a call. Only within [`batched`] may it wait, and only then is it counted as pending.
+    /// Delivers a call. Only within [`batched`] may it be buffered, and only then is it counted as pending.
     pub fn send(self: &Arc<Self>, call: Call, send_until_ms: u64) -> Option<PendingCheck> {
         if !turn::is_batching() {
             self.send_now(call);
@@ -105,17 +105,17 @@ impl<Call: Send + 'static> Batcher<Call> {
         }
     }
 
-    /// Delivers the calls that are waiting, ahead of an operation that uses its own connection.
+    /// Delivers the buffered calls, ahead of an operation that uses its own connection.
     pub fn flush(&self) {
         self.deliver_all(&mut self.lock());
     }
 
-    /// Runs on the I/O thread, so the store's task finds a whole batch. It ends when calls no longer wait, so that no
-    /// timer wakes an idle process.
+    /// Runs on the I/O thread, so the store's task finds a whole batch. It ends when no more calls are buffered, so
+    /// that no timer wakes an idle process.
     async fn deliver_when_due(self: Arc<Self>) {
         self.flush();
         loop {
-            let has_timed_out = timeout(MAX_WAIT, self.due.notified()).await.is_err();
+            let has_timed_out = timeout(FLUSH_INTERVAL, self.due.notified()).await.is_err();
             let mut batch = self.lock();
             if has_timed_out && batch.calls.is_empty() {
                 batch.has_task = false;

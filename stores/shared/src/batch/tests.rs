@@ -1,7 +1,7 @@
 //! The runtime has one thread and a paused clock, so the batcher's task and timer run only where a test lets them.
 
 use super::turn::MAX_CALLS;
-use super::{Batcher, MAX_WAIT, PendingCheck, Turn, batched};
+use super::{Batcher, FLUSH_INTERVAL, PendingCheck, Turn, batched};
 use crate::now_ms;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
@@ -89,7 +89,7 @@ async fn another_call_leaves_at_once_and_overtakes_no_check() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_check_that_is_about_to_expire_does_not_wait() {
+async fn a_check_that_is_about_to_expire_is_not_buffered() {
     let event_loop = EventLoop::after_turn_of(100).await;
     let _started = batched(|| event_loop.batcher.send(1, now_ms() + 5));
     assert_eq!(event_loop.delivered.try_recv(), Ok(1));
@@ -101,9 +101,9 @@ async fn the_checks_of_a_blocked_loop_leave_by_the_timer_which_then_stops() {
     // The second check comes after the task has ended.
     for call in [1, 2] {
         event_loop.check(call);
-        sleep(2 * MAX_WAIT).await;
+        sleep(2 * FLUSH_INTERVAL).await;
         assert_eq!(event_loop.delivered().await, [call]);
-        sleep(3 * MAX_WAIT).await;
+        sleep(3 * FLUSH_INTERVAL).await;
         assert!(!event_loop.batcher.lock().has_task);
     }
 }

@@ -41,7 +41,7 @@ struct EventLoop {
     previous_checks: usize,
 }
 
-/// Starts a check of an event loop, which may wait in a batch. Also returns the loop's turn, if the check has begun one.
+/// Starts a check of an event loop, which may be buffered. Also returns the loop's turn, if the check has begun one.
 #[doc(hidden)]
 pub fn batched<T>(start: impl FnOnce() -> T) -> (T, Option<Turn>) {
     /// Ends the batching, also after a panic.
