@@ -1,13 +1,6 @@
 // Where each runtime provides the client's IP address. It never comes from a header that the client controls.
 
-/** Detects the runtime by its globals. */
-function find(): "workerd" | "deno" | "bun" | "other" {
-  if ("Deno" in globalThis) return "deno";
-  if ("Bun" in globalThis) return "bun";
-  return globalThis.navigator?.userAgent === "Cloudflare-Workers" ? "workerd" : "other";
-}
-
-export const runtime = find();
+import { runtime } from "../../response/runtime.js";
 
 /** Deno's second argument to a handler. */
 interface DenoInfo {
