@@ -40,11 +40,7 @@ impl UnconfirmedBlocks {
     /// Removes a key. The search starts at the back, because a key that has just been resent is there.
     pub(super) fn remove(&mut self, id: &Id) {
         if let Some(index) = self.keys.iter().rposition(|(own, _)| own == id) {
-            // `VecDeque::remove` would add 400 bytes to a worker.
-            for later in index + 1..self.keys.len() {
-                self.keys.swap(later - 1, later);
-            }
-            self.keys.pop_back();
+            self.keys.remove(index);
             self.left_in_pass -= usize::from(index < self.left_in_pass);
         }
     }
