@@ -43,6 +43,7 @@ impl Workload {
             rarity: 1,
             outages: Vec::new(),
             returns_charges: false,
+            reads_first: false,
             workload: Vec::new(),
             healed_ms: START_MS,
         };

@@ -244,6 +244,8 @@ pub(crate) struct Scenario {
     pub(crate) outages: Vec<Outage>,
     /// Whether callers also refund, settle and roll back their charges. Only the runs in `quotas/` do.
     pub(crate) returns_charges: bool,
+    /// Whether the client gets a read before a write, after a failure or a silence. Only the runs in `quotas/` have that.
+    pub(crate) reads_first: bool,
     pub(crate) workload: Vec<(u64, Action)>,
     /// No fault starts after this time, and every outage has ended.
     pub(crate) healed_ms: u64,
@@ -292,6 +294,7 @@ impl Scenario {
             rarity: random.pick(&[3, 10, 30]),
             outages: Vec::new(),
             returns_charges: false,
+            reads_first: false,
             workload: Vec::new(),
             healed_ms: START_MS,
         }

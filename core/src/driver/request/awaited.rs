@@ -1,7 +1,7 @@
 //! A request while its caller waits, and its handover to a background task when the caller leaves.
 
 use crate::driver::backend::{Sent, task_of};
-use crate::driver::call::{Sleep, Work};
+use crate::driver::call::{Sleep, Task, Work};
 use crate::driver::health::load::Load;
 use crate::driver::outcome::RequestOutcome;
 use crate::driver::request::ending::Event;
@@ -53,12 +53,14 @@ impl Work<RequestOutcome> for AwaitedRequest {
 impl Drop for AwaitedRequest {
     fn drop(&mut self) {
         let Some(mut in_flight) = self.in_flight.take() else { return };
+        let is_withheld = self.reply.is_withheld();
         let reply = match self.reply.sent.take() {
             Some(Sent::Later(reply)) => reply,
             Some(Sent::Queued(mut request)) => {
                 request.leave();
                 task_of(request)
             }
+            Some(read @ Sent::Done(_)) if is_withheld => read.into_task(),
             Some(Sent::Done(result)) => return in_flight.finish_late(result),
             None => return in_flight.on(Event::CallerLeft, None),
         };
@@ -69,7 +71,17 @@ impl Drop for AwaitedRequest {
             in_flight.breaker.cancelled(limit.clock.now_ms());
         }
         in_flight.on(Event::CallerLeft, None);
-        let task = Box::pin(async move { in_flight.finish_late(reply.await) });
+        let task: Task<()> = if is_withheld {
+            // The request ends here, unsent. Only the circuit breaker needs the result of the read.
+            let (breaker, clock) = (in_flight.breaker.clone(), limit.clock.clone());
+            drop(in_flight);
+            Box::pin(async move {
+                let result = reply.await;
+                breaker.observe_late_read(&result, clock.now_ms());
+            })
+        } else {
+            Box::pin(async move { in_flight.finish_late(reply.await) })
+        };
         backend.executor().spawn(task, LATE_MS.max(settings.deadline_ms));
     }
 }

@@ -112,6 +112,8 @@ impl State {
             Event::Replied => (Replied, Served),
             Event::RepliedLate if caller == NoOutcome => (Replied, Unserved),
             Event::RepliedLate => (Replied, caller),
+            // Only the read that goes first has failed.
+            Event::Failed { .. } if store == Unexecuted => (store, caller),
             Event::Failed { may_have_run: false, .. } => (Unexecuted, caller),
             Event::Failed { is_probe: true, .. } if role == Check => (FailedProbe, caller),
             Event::Failed { .. } => (InDoubt, caller),
@@ -167,6 +169,11 @@ mod tests {
         (Write, &[ALLOWED], &[Queue]),
         (Write, &[UNSERVED], &[Queue]),
         (Resend, &[UNSERVED], &[EndResend(Unexecuted)]),
+        // The failure or timeout of a read that goes first.
+        (Write, &[BROKEN, ALLOWED, CallerLeft], &[Queue]),
+        (Write, &[ALLOWED, CallerLeft], &[Queue]),
+        (Check, &[BROKEN, ALLOWED, CallerLeft], &[ResolveGrant(Unexecuted)]),
+        (Check, &[UNSERVED, CallerLeft], &[]),
         // A failure in time.
         (Check, &[Sent, BROKEN, ALLOWED, CallerLeft], &[ExpectGrant, ResolveGrant(Unknown)]),
         (Check, &[Sent, BROKEN, UNSERVED, CallerLeft], &[]),

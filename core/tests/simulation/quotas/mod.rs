@@ -7,6 +7,7 @@
 mod accounted;
 mod bounded;
 mod never_higher;
+mod reads_first;
 
 use crate::history::{CallRecord, History, NEVER, Request, Slot};
 use crate::random::Random;
@@ -23,7 +24,11 @@ const CALLS: u64 = 60;
 
 fn scenario(random: &mut Random) -> Scenario {
     use StoreKind::*;
-    let store = random.pick(&[Connections, Connections, Connections, Objects, Client, Swap]);
+    scenario_in(random.pick(&[Connections, Connections, Connections, Objects, Client, Swap]), random)
+}
+
+fn scenario_in(store: StoreKind, random: &mut Random) -> Scenario {
+    use StoreKind::*;
     let views = random.pick(&LIMITS).map(|text| Policy::parse_stack(text).unwrap());
     let mut scenario = Scenario {
         loses_late_replies: false,
@@ -34,6 +39,7 @@ fn scenario(random: &mut Random) -> Scenario {
         limits: vec![views.into()],
         faults: random.subset(&[Fault::Delay, Fault::Overload, Fault::PausedCaller]),
         returns_charges: true,
+        reads_first: store == Client,
         ..Scenario::setup(store, random)
     };
     for process in 0..scenario.processes {
@@ -49,8 +55,7 @@ fn scenario(random: &mut Random) -> Scenario {
     add_jobs(&mut scenario, random);
     let span_ms = scenario.healed_ms - START_MS;
     let outages = match store {
-        Connections => &[Fault::DeadShard, Fault::FrozenShard, Fault::ExhaustedShard][..],
-        Client => &[Fault::FrozenShard, Fault::ExhaustedShard],
+        Connections | Client => &[Fault::DeadShard, Fault::FrozenShard, Fault::ExhaustedShard][..],
         _ => &[Fault::FrozenShard],
     };
     for fault in random.subset(outages) {
@@ -113,9 +118,9 @@ fn jobs<'a>(history: &'a History<'_>, slot: Slot) -> Option<Vec<(&'a CallRecord,
     if jobs.iter().any(is_twin) { None } else { Some(jobs) }
 }
 
-/// Returns whether the process has not learned if the store has executed a request.
+/// Returns whether the process has not learned if the store has executed a request that can write.
 fn is_in_doubt(request: &Request) -> bool {
-    !request.is_probe() && (request.read == NEVER || request.is_in_doubt())
+    !request.is_probe() && !request.is_read() && (request.read == NEVER || request.is_in_doubt())
 }
 
 /// Returns what the jobs of a process have cost a key. `None` if a loss that the README lists may have changed that.

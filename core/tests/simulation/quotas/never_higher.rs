@@ -24,7 +24,10 @@ const LIMITS: [[&str; 2]; 8] = [
 ];
 
 fn scenario(random: &mut Random) -> Scenario {
-    let mut scenario = super::scenario(random);
+    with_short_policies(super::scenario(random), random)
+}
+
+pub(super) fn with_short_policies(mut scenario: Scenario, random: &mut Random) -> Scenario {
     scenario.limits = vec![random.pick(&LIMITS).map(|text| Policy::parse_stack(text).unwrap()).into()];
     let lockout_ms = random.pick(&[None, None, Some(700)]);
     scenario.handles.iter_mut().for_each(|handle| handle.options.lockout_ms = lockout_ms);
@@ -111,14 +114,16 @@ fn used_at(policies: &[Policy], mut writes: Vec<Write>, at_ms: u64) -> Vec<u32> 
 }
 
 /// Returns whether the key was judged, with a late write that still counts.
-fn judge_key(history: &History<'_>, key: usize) -> bool {
+pub(super) fn judge_key(history: &History<'_>, key: usize) -> bool {
     let scenario = history.scenario;
     let requests: Vec<_> = history.requests.iter().filter(|it| it.key == Some(key)).collect();
-    if requests.iter().copied().any(is_in_doubt) {
+    let has_lost_refund = (0..scenario.processes).any(|it| super::accounted::reported(history, it).refunded > 0);
+    // Through a client, a request in doubt may raise a key only because a refund was lost with it.
+    if requests.iter().copied().any(is_in_doubt) && (has_lost_refund || !scenario.reads_first) {
         return false;
     }
     let late_charges = || requests.iter().filter(|it| it.amended() > 0 && it.reply.is_some());
-    let longest_transit_ms = late_charges().map(|it| it.applied.ms - it.sent.ms).max().unwrap_or(0);
+    let longest_transit_ms = late_charges().map(|it| it.applied.ms - it.began.ms).max().unwrap_or(0);
     let tolerance_ms = if scenario.skew_ms < 0 { longest_transit_ms } else { 0 };
     let is_timely = |it: &&&Request| !it.is_resent && it.amended() == 0;
     let mut timely: Vec<_> = requests.iter().filter(is_timely).copied().filter_map(write_of).collect();
@@ -127,16 +132,15 @@ fn judge_key(history: &History<'_>, key: usize) -> bool {
         timely.extend(missed);
     }
     let real: Vec<_> = requests.iter().copied().filter_map(write_of).collect();
-    // A refund that has expired in the list is judged when the run ends.
-    let has_dropped_refund = (0..scenario.processes).any(|it| super::accounted::reported(history, it).refunded > 0);
     let last_refund_ms = timely.iter().filter(|(_, it)| is_refund(it)).map(|((ms, _), _)| *ms);
     let drained_ms = real.iter().map(|((ms, _), _)| *ms).chain(last_refund_ms).max().unwrap_or(0);
     let ended_ms = scenario.store_ms(history.calls.last().unwrap().started.ms);
-    let at_ms = if has_dropped_refund { drained_ms.max(ended_ms) } else { drained_ms };
+    // A refund that has expired in the list is judged when the run ends.
+    let at_ms = if has_lost_refund { drained_ms.max(ended_ms) } else { drained_ms };
 
     let is_overtaken = |charge: &&Request| {
         let Operation::Amend { amendment, .. } = charge.operation else { return false };
-        let between = scenario.store_ms(charge.sent.ms - amendment.age_ms)..=charge.decided_ms;
+        let between = scenario.store_ms(charge.began.ms - amendment.age_ms)..=charge.decided_ms;
         // The list of one process puts its own writes in order.
         let is_in_order = |it: &Request| it.is_resent && charge.is_resent && it.process == charge.process;
         requests.iter().any(|it| it.frees_permits() && between.contains(&it.decided_ms) && !is_in_order(it))
