@@ -4,6 +4,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from inspect import isawaitable, iscoroutine
+from traceback import walk_tb
 from typing import TYPE_CHECKING, Any
 
 from ._local_state import track_local_state
@@ -16,6 +17,12 @@ if TYPE_CHECKING:
     from ._waiting.tasks import Scheduler
 
 CANCELLED = "the command was cancelled before the client answered"
+# The store takes these words as proof that a command has not run.
+NO_CONNECTION = "no connection for the command: "
+# The modules between redis-py's `execute_command` and its pool. Those that retry a command are not among them.
+DIRECT_PATH = {
+    f"{client}.{module}" for client in ("redis", "valkey") for module in ("client", "asyncio.client", "utils")
+}
 
 
 class RedisThrough(ClientStore):
@@ -108,10 +115,27 @@ def fail_on_error(command: _Command) -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        command.fail(describe(error))
-    except BaseException:
-        command.fail(CANCELLED)
+        command.fail(NO_CONNECTION + describe(error) if was_connecting(error) else describe(error))
+    except BaseException as error:
+        command.fail(NO_CONNECTION + CANCELLED if was_connecting(error) else CANCELLED)
         raise
+
+
+def was_connecting(error: BaseException) -> bool:
+    """Returns whether redis-py raised an error while it took a connection from its pool, before it wrote the command.
+
+    The error's type and text are the same when the client retries a command that has run, so only its origin tells.
+    Any other code on the way might be such a retry.
+    """
+    is_in_client = False
+    for frame, _ in walk_tb(error.__traceback__):
+        if is_in_client and frame.f_code.co_name == "get_connection":
+            return True
+        module = frame.f_globals.get("__name__")
+        is_in_client = module in DIRECT_PATH
+        if not is_in_client and module not in (__name__, "contextlib"):
+            return False
+    return False
 
 
 def report_reply(command: _Command, reply: object) -> None:

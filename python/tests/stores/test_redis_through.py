@@ -7,6 +7,7 @@ import threading
 import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 from unittest.mock import MagicMock
 
@@ -195,6 +196,34 @@ def test_failures_are_counted_and_logged(caplog: pytest.LogCaptureFixture) -> No
     assert "ConnectionError" in caplog.text
     assert through(lambda *_: None).check("ada").degraded
     assert "returned NoneType, must return the client's answer" in caplog.text
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_charge_that_redis_py_could_not_connect_for_is_queued(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, is_async: bool
+) -> None:
+    # This error has none of the words of a refused connection.
+    dead = (AsyncClient if is_async else Client).from_url(f"unix://{tmp_path}/missing")
+    limiter = through(dead.execute_command)
+    assert (asyncio.run(limiter.acharge("ada", 3)) if is_async else limiter.charge("ada", 3)).degraded
+    limiter.close()
+    assert "has not received 3 charged" in caplog.text
+
+
+def test_the_same_error_from_the_applications_retry_proves_nothing(
+    client: Client, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    dead = Client.from_url(f"unix://{tmp_path}/missing")
+
+    def send_twice(*words: str) -> Any:
+        client.execute_command(*words)
+        return dead.execute_command(*words)
+
+    limiter = through(send_twice)
+    assert limiter.charge("ada", 3).degraded
+    limiter.close()
+    assert "may lack 3 charged" in caplog.text
+    assert "has not received" not in caplog.text
 
 
 @pytest.mark.parametrize(
