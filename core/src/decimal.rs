@@ -34,20 +34,14 @@ impl Decimal {
         Decimal { digits, first }
     }
 
-    /// Converts a `u128` by long division in 32-bit limbs. This is rare, so code size matters more than speed.
+    /// Converts a `u128`, which only error messages and policy strings need.
     #[cold]
     pub(crate) fn of_wide(mut number: u128) -> Decimal {
         let mut decimal = Decimal { digits: [b'0'; Decimal::LONGEST], first: Decimal::LONGEST };
         for digit in decimal.digits.iter_mut().rev() {
-            let (mut quotient, mut rest) = (0_u128, 0_u64);
-            for quarter in [96, 64, 32, 0] {
-                let part = rest << 32 | u64::try_from(number >> quarter & 0xffff_ffff).unwrap_or_default();
-                quotient |= u128::from(part / 10) << quarter;
-                rest = part % 10;
-            }
-            *digit += u8::try_from(rest).unwrap_or_default();
+            *digit += u8::try_from(number % 10).unwrap_or_default();
             decimal.first -= 1;
-            number = quotient;
+            number /= 10;
             if number == 0 {
                 break;
             }

@@ -11,8 +11,6 @@ use core::fmt;
 
 /// The argument or option that an [`Error`] refers to. Numeric fields have a valid range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-// In WebAssembly, a byte here would make each move of an `Error` a sequence of small loads and stores.
-#[cfg_attr(target_os = "unknown", repr(u32))]
 pub enum Field {
     /// Permits in a window, `0 ..= 2^32-1`.
     Limit,

@@ -127,9 +127,7 @@ impl GrantList for Grants {
             Grants::One([first]) => *self = Grants::Two([*first, grant]),
             Grants::Two([first, second]) => {
                 let mut many = VecDeque::with_capacity(MIN_CAPACITY);
-                for grant in [*first, *second, grant] {
-                    many.push_back(grant);
-                }
+                many.extend([*first, *second, grant]);
                 *self = Grants::Many(many);
             }
             Grants::Many(grants) => {

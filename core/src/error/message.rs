@@ -100,7 +100,7 @@ impl fmt::Display for Error {
 
 /// Splits off the second line that [`Error::bucket_does_not_fit`] has added to a value.
 fn split_nearest<'a>(value: &'a str, rule: &str) -> (&'a str, Option<&'a str>) {
-    match value.split_once(['\n']) {
+    match value.split_once('\n') {
         Some((view, nearest)) if [SLOWER_RULE, INEXACT_RULE, OVERSIZED_RULE].contains(&rule) => (view, Some(nearest)),
         _ => (value, None),
     }
@@ -113,9 +113,9 @@ pub fn shortened(text: &str, max_bytes: usize) -> String {
     if text.len() <= max_bytes {
         return text.into();
     }
-    let head = (0..=max_bytes / 2).rev().find_map(|end| text.get(..end));
-    let tail = (text.len() - max_bytes / 2..=text.len()).find_map(|start| text.get(start..));
-    [head.unwrap_or_default(), "...", tail.unwrap_or_default()].concat()
+    let head = &text[..text.floor_char_boundary(max_bytes / 2)];
+    let tail = &text[text.ceil_char_boundary(text.len() - max_bytes / 2)..];
+    [head, "...", tail].concat()
 }
 
 /// Returns a value for a message. If it could be a URL or a connection string with a password, only its scheme is kept.
@@ -150,8 +150,7 @@ fn advised_step(window_ms: u64) -> Option<&'static str> {
 #[inline(never)]
 fn fill(f: &mut impl fmt::Write, template: &str, words: &[&str]) -> fmt::Result {
     let mut words = words.iter();
-    // An array pattern: a single `char` is faster, but generates more code.
-    for (index, piece) in template.split(['*']).enumerate() {
+    for (index, piece) in template.split('*').enumerate() {
         if index > 0 {
             f.write_str(words.next().copied().unwrap_or_default())?;
         }
@@ -161,7 +160,7 @@ fn fill(f: &mut impl fmt::Write, template: &str, words: &[&str]) -> fmt::Result 
 }
 
 fn fill_numbers(f: &mut impl fmt::Write, template: &str, numbers: [u64; 2]) -> fmt::Result {
-    let (one, other) = (Decimal::of(numbers[0]), Decimal::of(numbers[1]));
+    let [one, other] = numbers.map(Decimal::of);
     fill(f, template, &[one.as_str(), other.as_str()])
 }
 

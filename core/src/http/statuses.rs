@@ -36,15 +36,14 @@ impl Statuses {
     pub fn new(ranges: &[[u64; 2]]) -> Result<Statuses, Error> {
         let mut valid = Vec::with_capacity(ranges.len());
         for [first, last] in ranges {
-            for status in [first, last] {
-                Field::RefundIf.judge(*status)?;
-            }
+            Field::RefundIf.judge(*first)?;
+            Field::RefundIf.judge(*last)?;
             if first > last {
-                let (first, last) = (Decimal::of(*first), Decimal::of(*last));
+                let [first, last] = [*first, *last].map(Decimal::of);
                 let shown = [first.as_str(), " to ", last.as_str()].concat();
                 return Err(Error::malformed_text(Field::RefundIf, &shown, "in ascending order"));
             }
-            valid.push([u16::try_from(*first).unwrap_or_default(), u16::try_from(*last).unwrap_or_default()]);
+            valid.push([*first, *last].map(|status| u16::try_from(status).unwrap_or_default()));
         }
         Ok(Statuses(valid))
     }

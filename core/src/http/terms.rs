@@ -94,10 +94,7 @@ impl Terms {
             return Err(Error::PolicyCount { count: 0, offset: None });
         }
         let names = quoted_names(&options.names, policies.len())?;
-        let mut quotas = Vec::with_capacity(policies.len());
-        for policy in policies {
-            quotas.push(quota(policy)?);
-        }
+        let quotas = policies.iter().map(quota).collect::<Result<Vec<_>, _>>()?;
         let saturated_status = match options.saturated_status {
             429 => 429,
             503 => 503,
