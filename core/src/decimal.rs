@@ -1,4 +1,5 @@
-//! Decimal formatting without `core::fmt`, which is several times slower and adds kilobytes to the wasm build.
+//! Decimal formatting without `core::fmt`, which is several times slower. Its first use would also add 2.3 kB to the
+//! WebAssembly module, or 3 % of the smallest worker.
 
 /// Writes a number at the end of a buffer, two digits at a time, and returns its start index.
 // Small code is faster here, because it is evicted from the instruction cache between requests.

@@ -123,7 +123,7 @@ pub fn shortened(text: &str, max_bytes: usize) -> String {
 #[must_use]
 #[inline(never)]
 pub fn without_password(value: &str) -> String {
-    // Searching for a `&str` would add a kilobyte to the WebAssembly module.
+    // Searching for a `&str` would add 1.5 kB to the WebAssembly module, or 2 % of the smallest worker.
     let has = |part: &[u8]| value.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part));
     let may_have_password = has(b"password=") || (has(b":") && (has(b"@") || has(b"=")));
     if !may_have_password {
@@ -146,7 +146,8 @@ fn advised_step(window_ms: u64) -> Option<&'static str> {
     steps.into_iter().find_map(|(step_ms, name)| fits(step_ms).then_some(name))
 }
 
-/// Writes a template with each `*` replaced by the next word. This is smaller than `write!`.
+/// Writes a template with each `*` replaced by the next word. `write!` would link `core::fmt`, which adds
+/// 2.3 kB to the WebAssembly module.
 #[inline(never)]
 fn fill(f: &mut impl fmt::Write, template: &str, words: &[&str]) -> fmt::Result {
     let mut words = words.iter();

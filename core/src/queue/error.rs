@@ -41,7 +41,7 @@ impl WaitError {
         }
     }
 
-    /// Writes the error's message. This compiles to less code than formatting.
+    /// Writes the same message as `Display`, without linking the formatting machinery.
     ///
     /// # Errors
     /// If the writer fails. A `String` does not.

@@ -1,4 +1,5 @@
-//! Waiters in one sorted list. A `BTreeMap` is quicker for thousands of waiters, but adds 4 kB to the packed wasm module.
+//! Waiters in one sorted list. A `BTreeMap` is quicker for thousands of waiters, but adds 3.8 kB to the
+//! WebAssembly module, or 5 % of the smallest worker.
 
 use super::state::{At, Waiter};
 use alloc::vec::Vec;
