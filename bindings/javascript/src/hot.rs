@@ -65,11 +65,16 @@ pub fn check_many(state: &mut State, keys: &[&[u8]], slots: &mut Slots) -> Resul
     let handle = state.limiters.get(index(slots[LIMITER]))?;
     let (at_ms, cost) = (time(slots[NOW])?, checked(Field::Cost, slots[COST])?);
     let mut places = 0..;
-    let write = |made| {
+    let mut write = |made| {
         decision::write_inline(&made, places.next().unwrap_or_default(), slots);
     };
     let now_ms = || at_ms.unwrap_or_else(|| clock::system().now_ms());
     match handle.memory() {
+        // In WebAssembly, the core's prefetching makes a batch a fifth slower in a large table.
+        Some(limiter) if cfg!(target_os = "unknown") => {
+            let now_ms = now_ms();
+            keys.iter().try_for_each(|key| limiter.check_at(KeyRef::plain(key), now_ms, cost).map(&mut write))?;
+        }
         Some(limiter) => limiter.check_each_at(keys, now_ms(), cost, write)?,
         #[cfg(not(target_os = "unknown"))]
         None => handle.start_many(keys, cost, at_ms).wait()?.into_iter().for_each(write),
