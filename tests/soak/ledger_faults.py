@@ -5,19 +5,34 @@ import itertools
 import random
 import signal
 import time
-from collections import Counter
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
+from pathlib import Path
 
 import postgres
 import redis_server
+
+# Each round has all of these once, with one of the lengths in seconds. A long restart outlasts the 10 seconds for which
+# the limiter reads a late reply, and the retries of redis-py. A stall ends before redis-py's timeout of 5 seconds.
+ROUND = (("restart", (0.7, 2, 4)), ("restart", (11, 13, 15)), ("stall", (0.7, 2, 4)), ("failover", (0.7, 2, 4)))
+MIN_PAUSE_S, MAX_PAUSE_S = 1, 4
+
+
+@dataclass(frozen=True)
+class Crash:
+    """The time in which a server's connections broke."""
+
+    began_s: float
+    ended_s: float
 
 
 class RedisPair:
     """A primary that loses nothing in a restart, and its replica. The workers know only the primary."""
 
-    def __init__(self, running: ExitStack) -> None:
+    def __init__(self, running: ExitStack, folder: Path) -> None:
+        self.socket = folder / "redis.sock"
         options = ("--appendonly", "yes", "--appendfsync", "no", "--repl-diskless-sync-delay", "0")
-        self.primary = running.enter_context(redis_server.running(*options))
+        self.primary = running.enter_context(redis_server.running(*options, "--unixsocket", str(self.socket)))
         following = ("--replicaof", "127.0.0.1", str(self.primary.port))
         self.replica = running.enter_context(redis_server.running(*options, *following))
         self.url = self.primary.url
@@ -25,9 +40,12 @@ class RedisPair:
     def signal(self, number: int) -> None:
         self.primary.process.send_signal(number)
 
-    async def restart(self, seconds: float) -> None:
+    async def crash(self) -> None:
         self.primary.kill()
-        await asyncio.sleep(seconds)
+        # As after a shutdown or in a new container. Clients have another error for this than for a refused connection.
+        self.socket.unlink()
+
+    async def start(self) -> None:
         await asyncio.to_thread(self.primary.start)
 
     async def fail_over(self, seconds: float) -> None:
@@ -42,10 +60,10 @@ class RedisPair:
                 await asyncio.sleep(0.05)
 
     async def run(self, server: redis_server.Server, command: str) -> str:
-        client = await asyncio.create_subprocess_exec(
-            "redis-cli", "-u", server.url, command, stdout=asyncio.subprocess.PIPE
-        )
-        return (await client.communicate())[0].decode()
+        reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
+        with closing(writer):
+            writer.write(f"{command}\r\n".encode())
+            return (await reader.read(4096)).decode()
 
 
 class PostgresServer:
@@ -56,9 +74,10 @@ class PostgresServer:
     def signal(self, number: int) -> None:
         self.server.send_signal(number)
 
-    async def restart(self, seconds: float) -> None:
+    async def crash(self) -> None:
         await asyncio.to_thread(self.server.stop, signal.SIGQUIT)
-        await asyncio.sleep(seconds)
+
+    async def start(self) -> None:
         await asyncio.to_thread(self.server.start, "fsync=off")
 
     async def fail_over(self, seconds: float) -> None:
@@ -69,18 +88,27 @@ class PostgresServer:
         await asyncio.to_thread(self.server.sql, setting.format("off") + "SELECT pg_reload_conf()")
 
 
-async def disturb(server: RedisPair | PostgresServer, dice: random.Random, until: float) -> Counter[str]:
-    faults: Counter[str] = Counter()
-    for fault in itertools.cycle(dice.sample(["restart", "stall", "failover"], 3)):
-        pause, seconds = dice.uniform(1, 4), dice.choice([0.7, 2, 4])
-        if time.time() + pause + seconds > until:
+async def disturb(server: RedisPair | PostgresServer, dice: random.Random, seconds: int) -> list[Crash]:
+    """Causes the faults that fit into `seconds`, which depend only on the seed. A whole round fits into 43 seconds."""
+    crashes = []
+    began_s, planned_s = time.time(), 0.0
+    for fault, lengths_s in itertools.cycle(dice.sample(ROUND, len(ROUND))):
+        starts_s = planned_s + dice.uniform(MIN_PAUSE_S, MAX_PAUSE_S)
+        length_s = dice.choice(lengths_s)
+        planned_s = starts_s + length_s
+        if planned_s > seconds:
             break
-        await asyncio.sleep(pause)
-        faults[fault] += 1
-        if fault == "stall":
+        await asyncio.sleep(max(MIN_PAUSE_S, began_s + starts_s - time.time()))
+        if fault == "restart":
+            crashed_s = time.time()
+            await server.crash()
+            crashes.append(Crash(crashed_s, time.time()))
+            await asyncio.sleep(length_s)
+            await server.start()
+        elif fault == "stall":
             server.signal(signal.SIGSTOP)
-            await asyncio.sleep(seconds)
+            await asyncio.sleep(length_s)
             server.signal(signal.SIGCONT)
         else:
-            await (server.restart if fault == "restart" else server.fail_over)(seconds)
-    return faults
+            await server.fail_over(length_s)
+    return crashes

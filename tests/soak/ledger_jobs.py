@@ -3,55 +3,67 @@
 import asyncio
 import random
 import time
-from collections import Counter
+from dataclasses import dataclass
 
 import ratelimit
-from ledger_clients import Worker
-from ledger_limits import BUCKET_TOLERANCE, LIMITS, MAX_COST
+from ledger_clients import Reply, Worker
+from ledger_limits import LIMITS, MAX_COST
+
+JOBS_PER_SECOND = 50
+
+
+@dataclass(frozen=True)
+class Job:
+    """An allowed job. Its `start` has taken the estimate, and its `end` has settled or refunded it."""
+
+    limit: int
+    key: str
+    estimate: int
+    cost: int
+    start: Reply
+    end: Reply
 
 
 class Jobs:
     def __init__(self, worker: Worker) -> None:
         self.worker = worker
-        self.ledgers = [ratelimit.Limiter(limit) for limit in LIMITS]
-        self.keys: set[tuple[int, str]] = set()
-        self.counts: Counter[str] = Counter()
+        self.ledgers = [ratelimit.Limiter(limit.policy) for limit in LIMITS]
+        self.finished: list[Job] = []
+        self.denials = 0
+        self.max_lag_s = 0.0
 
-    async def run_client(self, name: int, dice: random.Random, until: float) -> None:
-        endings = []
-        while time.time() < until:
-            await asyncio.sleep(0.02)
-            limit, key = dice.randrange(len(LIMITS)), f"{name}-{dice.randrange(3)}"
-            verb, cost = dice.choice(["check", "check", "charge"]), dice.randint(5, 60)
-            true_cost, seconds = dice.choice([None, dice.randint(1, MAX_COST), cost]), min(4, dice.expovariate(1.5))
-            if any(usage.remaining < usage.limit / 4 + cost for usage in self.ledgers[limit].usage(key)):
-                continue
-            reply = await self.worker.call(verb, limit, key, cost)
-            self.keys.add((limit, key))
-            self.counts.update(jobs=1, degraded=reply["degraded"], denied=not reply["allowed"])
-            if reply["allowed"]:
-                entry = self.ledgers[limit].charge(key, cost)
-                endings.append(asyncio.create_task(self.end(limit, key, reply["number"], entry, true_cost, seconds)))
-        await asyncio.gather(*endings)
+    async def run(self, dice: random.Random, seconds: int) -> None:
+        """Starts jobs at a steady rate. If each waited for another, few would start before an outage is noticed."""
+        tasks, began_s = [], time.time()
+        for number in range(seconds * JOBS_PER_SECOND):
+            # Even an empty sleep takes a turn of the event loop, so a busy machine would never catch up.
+            if (pause_s := began_s + number / JOBS_PER_SECOND - time.time()) > 0:
+                await asyncio.sleep(pause_s)
+            self.max_lag_s = max(self.max_lag_s, -pause_s)
+            limit = dice.randrange(len(LIMITS))
+            key = str(dice.randrange(LIMITS[limit].key_count))
+            verb, estimate = dice.choice(["check", "check", "charge"]), dice.randint(5, 60)
+            cost, length_s = dice.choice([0, dice.randint(1, MAX_COST), estimate]), min(4, dice.expovariate(1.5))
+            tasks.append(asyncio.create_task(self.run_job(verb, limit, key, estimate, cost, length_s)))
+        await asyncio.gather(*tasks)
 
-    async def end(
-        self, limit: int, key: str, of: int, entry: ratelimit.Decision, cost: int | None, seconds: float
-    ) -> None:
-        """Settles a job, or refunds it if it has no cost."""
-        await asyncio.sleep(seconds)
-        self.ledgers[limit].settle(key, entry, cost or 0)
-        await self.worker.call("refund" if cost is None else "settle", limit, key, cost or 0, of)
+    async def run_job(self, verb: str, limit: int, key: str, estimate: int, cost: int, length_s: float) -> None:
+        ledger = self.ledgers[limit]
+        if any(usage.remaining < usage.limit / 4 + estimate for usage in ledger.usage(key)):
+            return
+        entry = ledger.charge(key, estimate)
+        start = await self.worker.call(verb, limit, key, estimate)
+        if not start.allowed:
+            self.denials += 1
+            ledger.refund(key, entry)
+            return
+        await asyncio.sleep(length_s)
+        ledger.settle(key, entry, cost)
+        end = await self.worker.call("settle" if cost else "refund", limit, key, cost, start.number)
+        self.finished.append(Job(limit, key, estimate, cost, start, end))
 
-    def compare(self, url: str) -> None:
-        readers = [
-            ratelimit.shared(it, name=f"limit-{index}", store=url, deadline_ms=60_000)
-            for index, it in enumerate(LIMITS)
-        ]
-        for limit, key in self.keys:
-            stored, true = readers[limit].usage(key)[-1].used, self.ledgers[limit].usage(key)[-1].used
-            if "bucket" in LIMITS[limit]:
-                self.counts.update(
-                    true=true, over=max(0, stored - true - BUCKET_TOLERANCE), forgiven=max(0, true - stored)
-                )
-            else:
-                self.counts.update(true=true, over=max(0, stored - true), under=max(0, true - stored))
+    def read_usage(self, limit: int, url: str) -> dict[str, tuple[int, int]]:
+        """Returns the permits of each key in the store and in the ledger, by the limit's longest policy."""
+        reader = ratelimit.shared(LIMITS[limit].policy, name=f"limit-{limit}", store=url, deadline_ms=60_000)
+        keys = {job.key for job in self.finished if job.limit == limit}
+        return {key: (reader.usage(key)[-1].used, self.ledgers[limit].usage(key)[-1].used) for key in keys}

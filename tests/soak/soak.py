@@ -1,7 +1,7 @@
 """Runs processes with default options on each store, while they and their servers are paused, killed and restarted.
 
 It compares the permits with the bounds of the manual, and checks that memory, threads and descriptors stay level.
-Then it compares the cost of jobs in Redis and PostgreSQL with a ledger, for as long.
+Then it compares the cost of jobs in Redis and PostgreSQL with a ledger, for as long, also through users' Redis clients.
 Then it recycles a thousand workers through each shared store, which takes six minutes, and checks the store's size too.
 It needs Linux, redis-server, PostgreSQL, and the Python and npm packages.
 """
@@ -149,31 +149,37 @@ async def soak(store: str, folder: Path, seed: int, seconds: int) -> bool:
 async def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seconds", type=int, default=120, help="how long the faults go on (default: 120)")
-    parser.add_argument("--seed", type=int, default=1, help="chooses the faults (default: 1)")
+    parser.add_argument("--seed", type=int, default=1, help="chooses the faults and jobs (default: 1)")
     parser.add_argument("--store", choices=STORES, action="append", help="only this store (default: all)")
     parser.add_argument("--workers", type=int, default=1000, help="how many are recycled (default: 1000)")
     parser.add_argument("--only", choices=("faults", "ledger", "recycling"), help="only this part (default: all)")
+    parser.add_argument("--trial", choices=ledger.TRIALS, action="append", help="only this trial of the ledger")
     arguments = parser.parse_args()
+    stores = arguments.store or STORES
+    trials = [name for name in ledger.TRIALS if name in (arguments.trial or ledger.TRIALS)]
+    trials = [name for name in trials if ledger.TRIALS[name].store in stores]
+    if arguments.trial:
+        if arguments.only not in (None, "ledger"):
+            parser.error(f"--trial is for the ledger, but --only is {arguments.only}")
+        arguments.only = "ledger"
     if arguments.seconds < 60:
         parser.error(f"--seconds is {arguments.seconds}, must be at least 60")
     if arguments.workers < 1000:
         parser.error(f"--workers is {arguments.workers}, must be at least 1000")
     if arguments.only == "recycling" and arguments.store == ["memory"]:
         parser.error("workers do not share memory, so choose another --store")
-    if arguments.only == "ledger" and not set(arguments.store or STORES) & set(ledger.STORES):
-        parser.error("the ledger needs --store redis or postgres")
+    if arguments.only == "ledger" and not trials:
+        parser.error("--store leaves no trial of the ledger, which needs redis or postgres")
     folder = Path(tempfile.mkdtemp(prefix="ratelimit-soak-"))
     print(f"After a failure the logs stay in {folder}")
-    stores, results = arguments.store or STORES, []
+    results = []
     if arguments.only in (None, "faults"):
         print(f"Faults for {arguments.seconds} s with seed {arguments.seed}", flush=True)
         runs = [soak(store, folder / store, arguments.seed, arguments.seconds) for store in stores]
         results += await asyncio.gather(*runs)
-    if arguments.only in (None, "ledger"):
+    if arguments.only in (None, "ledger") and trials:
         print(f"Jobs against a ledger for {arguments.seconds} s with seed {arguments.seed}", flush=True)
-        pairs = [(store, language) for store in stores if store in ledger.STORES for language in ledger.LANGUAGES]
-        runs = [ledger.trial(*pair, folder / "-".join(pair), arguments.seed, arguments.seconds) for pair in pairs]
-        results += await asyncio.gather(*runs)
+        results.append(await ledger.run(trials, folder, arguments.seed, arguments.seconds))
     if arguments.only in (None, "recycling"):
         print(f"Recycling {arguments.workers} workers", flush=True)
         shared = [store for store in stores if store in recycling.STORES]
