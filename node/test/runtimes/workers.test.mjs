@@ -10,14 +10,14 @@ import { deadlineMs } from "../support/time.mjs";
 const withMiddleware = (options) => `import { rateLimit } from "ratelimit-rs/fetch";
   export default { fetch: rateLimit("sliding 5/minute", ${options})(() => new Response()) };`;
 
-// The bounds are for Rust 1.100 and wasm-opt 108. Other versions can exceed them.
+// Each bound is a tenth above the size with Rust 1.100 and wasm-opt 108.
 for (const [name, mostBytes, program, conditions] of [
-  ["one limit", 82_100, `import { Limiter } from "ratelimit-rs";
+  ["one limit", 90_800, `import { Limiter } from "ratelimit-rs";
     const limiter = new Limiter("5/minute");
     export default { fetch: () => Response.json(limiter.check("ada")) };`],
-  ["a middleware and no stores", 115_000, withMiddleware("{}"), ["ratelimit-memory"]],
-  ["a middleware", 179_500, withMiddleware("{}")],
-  ["a middleware in Durable Objects", 183_900, `import { env } from "cloudflare:workers";
+  ["a middleware and no stores", 129_300, withMiddleware("{}"), ["ratelimit-memory"]],
+  ["a middleware", 203_700, withMiddleware("{}")],
+  ["a middleware in Durable Objects", 208_700, `import { env } from "cloudflare:workers";
     export { RateLimitStore } from "ratelimit-rs/cloudflare";
     ${withMiddleware('{ name: "site", store: env.LIMITS }')}`],
 ]) {
