@@ -2,13 +2,15 @@
 
 use crate::driver::backend::{Sent, task_of};
 use crate::driver::call::{Sleep, Task, Work};
+use crate::driver::error::Failure;
 use crate::driver::health::load::Load;
 use crate::driver::outcome::RequestOutcome;
-use crate::driver::request::ending::Event;
+use crate::driver::request::ending::{Event, Role};
 use crate::driver::request::in_flight::{InFlight, OnFreed};
 use crate::driver::request::pending_reply::PendingReply;
 use crate::driver::supervisor::Supervisor;
 use crate::driver::timeout::LATE_MS;
+use crate::operation::Reply;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use core::task::Waker;
@@ -71,17 +73,25 @@ impl Drop for AwaitedRequest {
             in_flight.breaker.cancelled(limit.clock.now_ms());
         }
         in_flight.on(Event::CallerLeft, None);
-        let task: Task<()> = if is_withheld {
-            // The request ends here, unsent. Only the circuit breaker needs the result of the read.
-            let (breaker, clock) = (in_flight.breaker.clone(), limit.clock.clone());
-            drop(in_flight);
-            Box::pin(async move {
-                let result = reply.await;
-                breaker.observe_late_read(&result, clock.now_ms());
-            })
+        let task = if is_withheld {
+            end_unsent(in_flight, reply)
         } else {
             Box::pin(async move { in_flight.finish_late(reply.await) })
         };
         backend.executor().spawn(task, LATE_MS.max(settings.deadline_ms));
     }
+}
+
+/// Ends a request whose first read has no reply yet. Returns the task that reads that reply.
+fn end_unsent(in_flight: InFlight, read: Task<Result<Reply, Failure>>) -> Task<()> {
+    let (supervisor, breaker) = (Arc::clone(&in_flight.supervisor), in_flight.breaker.clone());
+    let (is_queued, at_ms) = (in_flight.role() == Role::Write, in_flight.at_ms);
+    drop(in_flight);
+    Box::pin(async move {
+        let result = read.await;
+        breaker.observe_late_read(&result, supervisor.steady_ms());
+        if is_queued && result.is_ok() {
+            supervisor.resend_withheld(at_ms);
+        }
+    })
 }

@@ -1,10 +1,10 @@
 //! After a failure or an unusual silence, a user's client gets a write only once it has answered a read.
 
-use super::{charge, resend_after_a_call, used};
+use super::{charge, used};
 use crate::supervisor::world::{Check, World, done, sleeps};
-use ratelimit_core::AsKey;
-use ratelimit_core::driver::OnFailure::Local;
+use ratelimit_core::driver::OnFailure::{Allow, Local};
 use ratelimit_core::driver::{Failure, Operation};
+use ratelimit_core::{AsKey, DecidedBy};
 use std::task::Waker;
 
 fn unknown() -> Option<Failure> {
@@ -35,6 +35,11 @@ fn wait(world: &World, call: &mut Check, mut left_ms: u64) {
     sleeps(call);
 }
 
+fn wait_for_timeout(world: &World, call: &mut Check) -> DecidedBy {
+    world.advance(sleeps(call));
+    done(call).decided_by
+}
+
 /// Starts a charge, and returns whether the client gets a read in its place.
 fn reads_first(world: &World) -> bool {
     let before = used(world);
@@ -57,17 +62,39 @@ fn only_the_first_charge_of_an_outage_is_in_doubt() {
 }
 
 #[test]
-fn a_write_is_not_sent_once_its_read_has_missed_the_deadline() {
+fn writes_whose_reads_are_late_are_resent_without_a_further_call() {
     let world = World::through("10000/day", Local);
     let _ = charge(&world, 100, unknown());
-    let mut late = start_charge(&world, 7);
+    let calls: Vec<_> = (0..9).map(|_| start_charge(&world, 7)).collect();
     world.advance(1_000);
-    assert!(done(&mut late).degraded);
-    drop(late);
-    world.answer_all();
+    for mut call in calls {
+        assert!(done(&mut call).degraded);
+    }
     assert_eq!((used(&world), world.limit.unsent_writes()), (0, 1));
-    resend_after_a_call(&world);
-    assert_eq!(used(&world), 7);
+    world.answer_all();
+    assert_eq!((used(&world), world.limit.unsent_writes()), (63, 0));
+}
+
+#[test]
+fn one_answered_read_is_enough_although_the_reply_to_its_write_is_lost() {
+    let world = World::through("10000/day", Local);
+    let _ = charge(&world, 100, unknown());
+    let mut call = world.check("bob", 1);
+    world.advance(600);
+    world.answer(0, None);
+    wait_for_timeout(&world, &mut call);
+    assert!(!reads_first(&world));
+}
+
+#[test]
+fn a_check_does_not_fail_open_while_other_reads_are_answered() {
+    let world = World::through("10000/day", Allow);
+    let _ = charge(&world, 100, unknown());
+    let (mut first, mut last) = (world.check("bob", 1), world.check("bob", 1));
+    world.advance(600);
+    world.answer(0, None);
+    sleeps(&mut first);
+    assert_eq!(wait_for_timeout(&world, &mut last), DecidedBy::Local);
 }
 
 #[test]
