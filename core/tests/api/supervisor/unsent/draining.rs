@@ -210,16 +210,16 @@ fn an_exit_sends_a_small_backlog_in_about_a_second() {
 }
 
 #[test]
-fn ready_sends_a_small_backlog_within_its_timeout_or_about_a_second() {
+fn ready_sends_a_small_backlog_in_half_of_its_timeout_or_five_seconds() {
     for transport in [Transport::Connections, Transport::UnknownShards] {
-        for timeout in [Some(Duration::from_secs(1)), None] {
+        for (timeout, expected_ms) in [(Some(Duration::from_secs(2)), 900..1_200), (None, 4_000..5_200)] {
             let world = with_backlog(transport);
             let mut call = world.handle.start_ready(timeout);
             while call.poll(Waker::noop()).into_result().is_err() {
                 round_trip(&world);
             }
             assert_eq!((used(&world), world.limit.unsent_writes()), (600, 0), "{transport:?} {timeout:?}");
-            assert!(world.clock.now_ms() < 1_500, "{} ms", world.clock.now_ms());
+            assert!(expected_ms.contains(&world.clock.now_ms()), "{} ms", world.clock.now_ms());
         }
     }
 }
