@@ -6,11 +6,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { builds } from "../support/builds.mjs";
+import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
 import { deadlineMs } from "../support/time.mjs";
 
 /** The script's argument starts with the letter of its operation. */
 const isRead = (args) => args[4].startsWith("m ");
+
+// Each server adds a listener for the exit.
+process.setMaxListeners(20);
 
 /** Each connects with its default options, and returns the function that sends a command. */
 const CLIENTS = {
@@ -61,6 +65,47 @@ for (const [build, { onWarning, redisThrough, shared }] of builds) {
       assert.equal((await tokens.usage("ada"))[0].used, charges.length);
     });
   }
+
+  test(`${build}: the first check after a restart takes two round trips`, async (context) => {
+    onWarning(() => {});
+    const { url, server } = await startRedis();
+    context.after(() => server.kill());
+    const send = await CLIENTS.ioredis(url, context);
+    let [isDown, commands] = [false, 0];
+    const store = redisThrough((args) => {
+      commands++;
+      return isDown ? Promise.reject(new Error("connection reset")) : send(args);
+    });
+    const limiter = shared("100/day", { name: "restart", store, deadlineMs });
+    await limiter.check("ada");
+    isDown = true;
+    await limiter.check("ada");
+    await send(["SCRIPT", "FLUSH"]);
+    [isDown, commands] = [false, 0];
+    assert.ok(!(await limiter.check("ada")).degraded);
+    assert.equal(commands, 2);
+  });
+
+  test(`${build}: with the manual's option, ioredis counts a charge once whose reply is lost`, async (context) => {
+    onWarning(() => {});
+    const { url, server } = await startRedis();
+    context.after(() => server.kill());
+    const client = new Redis(url, { autoResendUnfulfilledCommands: false }).on("error", () => {});
+    context.after(() => client.disconnect());
+    const [tokens, observer] = [(args) => client.call(...args), await CLIENTS.ioredis(url, context)].map((send) =>
+      shared("sliding 100/day", { name: "lost", store: redisThrough(send), deadlineMs }),
+    );
+    const used = async () => (await observer.usage("ada"))[0].used;
+    await tokens.ready(deadlineMs);
+
+    client.stream.removeAllListeners("data");
+    const charge = tokens.charge("ada", 5);
+    await until(used, (permits) => permits === 5);
+    client.stream.destroy();
+    assert.equal((await charge).degraded, true);
+    await tokens.ready(deadlineMs);
+    assert.equal(await used(), 5);
+  });
 
   for (const latencyMs of [1, 200]) {
     test(`${build}: a burst to a healthy server with a latency of ${latencyMs} ms sends no read`, async (context) => {
