@@ -241,7 +241,7 @@ test("a reply that comes after its request has ended is read, so a slow store do
     return response.status;
   }));
   assert.deepEqual(await statuses(), [429, 429, 429]);
-  await until(() => worker.json("/release"), (messages) => messages.filter((name) => name === "release").length === 3);
+  await until(() => worker.json("/release"), (messages) => messages.filter((name) => name === "refund").length === 3);
   assert.deepEqual(await statuses(), [200, 200, 200]);
 });
 
