@@ -32,7 +32,8 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
         }
     }
     let mut found = Vec::new();
-    for source in &sources {
+    // A lower layer cannot import the type.
+    for source in sources.iter().filter(|source| Some(source.layer) >= driver_layer("supervisor")) {
         for call in names(source.tokens.clone(), is_method_call) {
             let name = call.to_string();
             if let Some(owner) = owners.get(&name)
@@ -113,6 +114,7 @@ mod tests {
     #[test]
     fn a_call_from_above_and_another_method_of_that_name_pass() {
         assert!(says("core/src/driver/calls/ready.rs", "fn f(it: &Supervisor) { it.resend() }").is_empty());
-        assert!(says("core/src/driver/limit/mod.rs", "impl List { fn resend(&self) { self.resend() } }").is_empty());
+        assert!(says("core/src/driver/supervisor/a.rs", "impl A { fn resend(&self) { self.resend() } }").is_empty());
+        assert!(says("core/src/driver/limit/mod.rs", "fn f(it: &Queue) { it.resend() }").is_empty());
     }
 }
