@@ -25,13 +25,54 @@ pub fn header_key<'a>(lines: &[&'a [u8]]) -> Option<Cow<'a, [u8]>> {
 /// Returns the key for the [`header_key`] of `Authorization`, `Proxy-Authorization` or `Cookie`: its SHA-256 in
 /// lower-case hexadecimal, which keeps the credential out of the store.
 ///
+/// Authentication accepts several spellings of a scheme, and they must not evade a limit or a block. So the spaces and
+/// tabs after a scheme are hashed as one space, and `bearer` or `BASIC` as `Bearer` or `Basic`.
+///
 /// ```
-/// let key = ratelimit_core::http::credential_key(b"Bearer abc");
+/// use ratelimit_core::http::credential_key;
+///
+/// let key = credential_key(b"Bearer abc");
 /// assert_eq!(key, "c355dce96c1612880d11940ffdd9014d386c253e0c3652a6cd06a7226f7bd2b6");
+/// assert_eq!(credential_key(b"bearer  abc"), key);
 /// ```
 #[must_use]
 pub fn credential_key(value: &[u8]) -> String {
-    hex(&Sha256::digest(value))
+    let mut hash = Sha256::new();
+    for piece in usual_spelling(value) {
+        hash.update(piece);
+    }
+    hex(&hash.finalize())
+}
+
+/// Returns the pieces that [`credential_key`] hashes, for a binding whose runtime has a faster SHA-256.
+#[doc(hidden)]
+#[must_use]
+pub fn usual_spelling(value: &[u8]) -> [&[u8]; 3] {
+    match split_scheme(value) {
+        Some((scheme, rest)) => [usual_case(scheme), b" ", rest],
+        None => [value, b"", b""],
+    }
+}
+
+/// Returns the scheme and what follows its spaces. A bare token has no scheme, nor has a cookie, whose first word has `=`.
+fn split_scheme(value: &[u8]) -> Option<(&[u8], &[u8])> {
+    let end = value.iter().position(|byte| matches!(byte, b' ' | b'\t' | b'='))?;
+    if value[end] == b'=' {
+        return None;
+    }
+    Some((&value[..end], trim(&value[end..], b" \t")))
+}
+
+/// Other schemes, such as `Token` or `JWT`, have no single usual case. Folding it would change the digests that programs
+/// compute for ordinary requests.
+fn usual_case(scheme: &[u8]) -> &[u8] {
+    if scheme.eq_ignore_ascii_case(b"Bearer") {
+        b"Bearer"
+    } else if scheme.eq_ignore_ascii_case(b"Basic") {
+        b"Basic"
+    } else {
+        scheme
+    }
 }
 
 /// Returns the warning to log, once per limit, when a request without this header passes unlimited because
