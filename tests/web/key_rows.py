@@ -18,6 +18,14 @@ def credential(name: str, header: str, value: str) -> Row:
     )
 
 
+def spelled(name: str, header: str, usual: str, same: list[str], other: list[str]) -> Row:
+    """A block on the digest of the usual spelling denies the values in `same`. Those in `other` have a key each."""
+    digest = sha256(usual.encode()).hexdigest()
+    denied = [Step(429, [f"{header}: {value}"]) for value in [usual, *same]]
+    allowed = [Step(200, [f"{header}: {value}"]) for value in other]
+    return Row(name, [hourly(1, key=header, limiter=name, blocked=digest)], [*denied, *allowed])
+
+
 KEYS = [
     Row(
         "untrusted-proxy",
@@ -108,6 +116,17 @@ KEYS = [
     credential("digest-proxy-authorization", "PROXY-AUTHORIZATION", "Bearer abc"),
     credential("digest-cookie", "cookie", "session=abc"),
     credential("digest-not-ascii", "Authorization", "Bearer \xc3\xa9"),
+    spelled(
+        "digest-bearer-spellings",
+        "Authorization",
+        "Bearer aBc",
+        same=["bearer aBc", "BEARER aBc", "Bearer   aBc", "bEaReR\taBc", "Bearer \t aBc"],
+        other=["Bearer abc", "BeareraBc", "bearers aBc", "Bearer", "bearer"],
+    ),
+    # Unicode folds the long s, in UTF-8 here, to an s.
+    spelled("digest-basic-spellings", "PROXY-AUTHORIZATION", "Basic YQ==", ["bASIC  YQ=="], ["Ba\xc5\xbfic YQ=="]),
+    spelled("digest-other-scheme", "Authorization", "token a  b", ["token \t a  b"], ["Token a  b", "token a b"]),
+    spelled("digest-cookie-spaces", "cookie", "bearer=a;  b=c", [], ["bearer=a; b=c", "Bearer=a;  b=c"]),
     Row("host", [hourly(1, key="host")], [*once("host: localhost"), *once("host: 127.0.0.1")]),
     Row("function", [hourly(1, key="function")], [*once("x-user: ada"), *once("x-user: bob")]),
     Row("list", [hourly(1, key="list")], [*once("x-key: a", "x-user: bc"), *once("x-key: ab", "x-user: c")]),

@@ -1,8 +1,6 @@
 package web
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"net/http"
 	"ratelimit"
@@ -86,6 +84,7 @@ func (l *Limit) warnOfOtherHeader(r *http.Request, configured string) {
 
 // ByHeader keys requests by the first non-empty value of a header, trimmed of spaces. If there is none, the request has
 // no key. For Authorization, Proxy-Authorization and Cookie, the key is that value's SHA-256 in lower-case hexadecimal.
+// "bearer  x" is hashed as "Bearer x", and likewise for Basic.
 //
 // Use only values that you have verified: a client that can choose its key can bypass the limit. Repeating the header
 // does not earn a new limit, provided that your authentication reads that same value.
@@ -104,8 +103,7 @@ func ByHeader(name string) Key {
 			return nil, false
 		}
 		if isCredential {
-			digest := sha256.Sum256([]byte(key))
-			key = hex.EncodeToString(digest[:])
+			key = credentialKey(key)
 		}
 		return []string{key}, true
 	}}

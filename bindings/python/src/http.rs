@@ -10,7 +10,7 @@ use pyo3::types::{PyBytes, PyList, PyString};
 use ratelimit_core::Field;
 use ratelimit_core::http::{
     Address, AddressKey, AttachedLimit, ByIp, ClientOptions, OnMissingKey, Outcome, Refusal, ResponseParts,
-    TermsOptions, TrustedProxies, each_field, header_key,
+    TermsOptions, TrustedProxies, each_field, header_key, usual_spelling,
 };
 
 /// Derives a request's key from the client's IP address.
@@ -169,6 +169,15 @@ pub(crate) fn respond<'py>(attached: &Bound<'py, PyList>, accept: &Bound<'py, Py
 #[pyo3(name = "_header_key")]
 pub(crate) fn key_of_header<'py>(py: Python<'py>, lines: Vec<Bound<'py, PyBytes>>) -> Option<Bound<'py, PyBytes>> {
     header_key(&borrowed(&lines)).map(|key| PyBytes::new(py, &key))
+}
+
+/// Returns the bytes whose SHA-256 is the key for a credential header's values, or None if they are missing or blank.
+///
+/// The caller hashes them, because OpenSSL is twice as fast as core on a CPU without SHA instructions.
+#[pyfunction]
+#[pyo3(name = "_credential")]
+pub(crate) fn credential<'py>(py: Python<'py>, lines: Vec<Bound<'py, PyBytes>>) -> Option<Bound<'py, PyBytes>> {
+    header_key(&borrowed(&lines)).map(|value| PyBytes::new(py, &usual_spelling(&value).concat()))
 }
 
 /// Returns the warning to log once when a request goes unlimited because it lacks this header.

@@ -66,8 +66,8 @@ mod _ratelimit {
     use super::handle::Handle;
     #[pymodule_export]
     use super::http::{
-        Clients, Statuses, Terms, denies_missing_key, key_of_header, missing_header_warning, missing_key_refusal,
-        pause_ms, respond,
+        Clients, Statuses, Terms, credential, denies_missing_key, key_of_header, missing_header_warning,
+        missing_key_refusal, pause_ms, respond,
     };
     #[pymodule_export]
     use super::limiter::Limiter;

@@ -2,11 +2,8 @@ package ratelimit.web;
 
 import jakarta.servlet.http.HttpServletRequest;
 import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.ArrayList;
 import java.util.Enumeration;
-import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
@@ -110,6 +107,7 @@ public abstract class RequestKey {
     /**
      * Keys requests by the first non-empty value of a header, trimmed of spaces. If there is none, the request has no
      * key. For Authorization, Proxy-Authorization and Cookie, the key is its SHA-256 in lower-case hexadecimal.
+     * {@code bearer  x} is hashed as {@code Bearer x}, and likewise for Basic.
      *
      * <p>Use only values that you have verified: a client that can choose its key can bypass the limit. Repeating the
      * header does not earn a new limit, provided that your authentication reads that same value.
@@ -122,7 +120,7 @@ public abstract class RequestKey {
             byte[] find(HttpServletRequest request, RateLimitFilter filter) {
                 byte[] key = LimitedResponse.headerKey(lines(request, name));
                 if (key.length > 0) {
-                    return isCredential ? digest(key) : key;
+                    return isCredential ? bytes(Credential.key(key)) : key;
                 }
                 if (name.equalsIgnoreCase("host")) {
                     // HTTP/2 has the host outside the headers. The key is what HTTP/1 would have sent.
@@ -133,14 +131,6 @@ public abstract class RequestKey {
                 return null;
             }
         };
-    }
-
-    private static byte[] digest(byte[] credential) {
-        try {
-            return bytes(HexFormat.of().formatHex(MessageDigest.getInstance("SHA-256").digest(credential)));
-        } catch (NoSuchAlgorithmException impossible) {
-            throw new AssertionError("every Java platform has SHA-256", impossible);
-        }
     }
 
     /** Keys requests by the result of a function. If that is null, the request has no key. */
