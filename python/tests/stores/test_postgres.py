@@ -297,7 +297,7 @@ def test_the_cli_lists_shows_blocks_and_resets(postgres):
         entry for entry in json.loads(cli("limits", postgres.url, "--json"))["limits"] if entry["name"] == name
     ).items()
     assert "0 of 3 left" in cli("key", "show", "ada", *where)
-    cli("key", "block", "eve", *where)
+    cli("key", "block", "eve", "--force", *where)
     listed = json.loads(cli("key", "list", "--top", "2", "--json", *where))
     assert (listed["in_use"], listed["blocked"], [key["key"] for key in listed["keys"]]) == (602, 1, ["eve", "ada"])
     assert limits.check("eve").blocked

@@ -28,7 +28,7 @@ if sys.platform == "linux":
         assert listed["keys"][0].items() >= {"key": "ada", "sha256": None, "blocked": False}.items()
         for [usage] in (listed["keys"][0]["usage"], key(store, "show", "ada")["usage"]):
             assert usage.items() >= USAGE.items() and isinstance(usage["reset_after_ms"], int)
-        for state in (key(store, "block", "bob"), key(store, "show", "bob")):
+        for state in (key(store, "block", "bob", "--force"), key(store, "show", "bob")):
             assert state.items() >= STATE.items() and isinstance(state["retry_after_ms"], int)
         assert key(store, "reset", "ada")["was_stored"] is True
 
@@ -36,7 +36,7 @@ if sys.platform == "linux":
         [limit] = json.loads(subprocess.check_output([*command, "limits", store, "--json"]))["limits"]
         assert limit.items() >= {"name": "api", "limit": "sliding 5/day"}.items()
         assert isinstance(limit["last_used_ms"], int)
-        assert key(store, "block", "bob", "--force")["blocked"] is True
+        assert key(store, "block", "bob")["blocked"] is True
         assert service.check("eve", cost=2)
         by_name = [*command, "key", "reset", "eve", "--force", "--store", store, "--name", "api", "--json"]
         assert json.loads(subprocess.check_output(by_name))["usage"][0].items() >= USAGE.items()

@@ -69,11 +69,20 @@ pub(super) fn warnings(parts: &[String]) -> Vec<String> {
     }
 }
 
+/// Returns whether a text is an address, a network, or a list of these.
+pub(super) fn has_only_addresses(text: &str) -> bool {
+    targets(text).is_some_and(|targets| !targets.is_empty())
+}
+
+/// Returns `None` for text that has anything but addresses and networks.
+fn targets(text: &str) -> Option<Vec<Target>> {
+    let is_separator = |letter: char| matches!(letter, ',' | ';') || letter.is_whitespace();
+    text.split(is_separator).filter(|word| !word.is_empty()).map(Target::parse).collect()
+}
+
 /// Returns `None` for a client's key, and for text that has anything but addresses and networks.
 fn warning(text: &str) -> Option<String> {
-    let is_separator = |letter: char| matches!(letter, ',' | ';') || letter.is_whitespace();
-    let words = text.split(is_separator).filter(|word| !word.is_empty());
-    let targets: Vec<Target> = words.map(Target::parse).collect::<Option<_>>()?;
+    let targets = targets(text)?;
     let mut problem = format!("no limit by address has the key \"{}\"", printable(text.as_bytes()));
     match targets[..] {
         [] => return None,

@@ -2,6 +2,7 @@
 //!
 //! Output ends up in tickets and logs, so no message here contains the value.
 
+use super::address_key;
 use super::listed_key::quoted;
 use ratelimit_core::http::{credential_key, header_key};
 
@@ -15,7 +16,7 @@ fn is_bearer(word: &str) -> bool {
 
 /// Returns the scheme that a part of a key begins with. "Basic" is also a common word, so it must have that case.
 fn scheme(part: &str) -> Option<&str> {
-    let (word, _) = part.trim_start().split_once(' ')?;
+    let (word, _) = part.trim_start().split_once([' ', '\t'])?;
     (is_bearer(word) || word == "Basic").then_some(word)
 }
 
@@ -35,6 +36,11 @@ fn digest(part: &str) -> String {
     credential_key(&header_key(&[part.as_bytes()]).unwrap_or_default())
 }
 
+/// Returns the digests of a part as a header's whole value, and as a bearer token.
+fn digests(part: &str) -> [String; 2] {
+    [digest(part), digest(&format!("Bearer {part}"))]
+}
+
 /// Returns the key with a digest in place of each part that has a scheme, or `None` if no part has one.
 pub(super) fn with_hashed_tokens(parts: &[String]) -> Option<Vec<String>> {
     let hash_token = |part: String| if scheme(&part).is_some() { digest(&part) } else { part };
@@ -50,9 +56,9 @@ pub(super) fn hashed_keys(parts: &[String]) -> Vec<Vec<String>> {
     let base = keys.first().unwrap_or(&parts).clone();
     for (at, part) in parts.iter().enumerate() {
         if scheme(part).is_none() {
-            for value in [part.clone(), format!("Bearer {part}")] {
+            for digest in digests(part) {
                 let mut key = base.clone();
-                key[at] = digest(&value);
+                key[at] = digest;
                 keys.push(key);
             }
         }
@@ -74,6 +80,35 @@ pub(super) fn refusal(problem: &str, hashed_key: &[String]) -> String {
          If the service's key function returns the raw value, add --force instead. A block then stores it in plain text.",
         arguments(hashed_key)
     )
+}
+
+/// Returns whether a key may have a secret in it. One with an address or a digest was taken from the middleware's keys.
+pub(super) fn may_be_secret(parts: &[String]) -> bool {
+    !parts.iter().any(|part| is_digest(part) || address_key::has_only_addresses(part))
+}
+
+fn is_digest(part: &str) -> bool {
+    part.len() == 64 && part.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+}
+
+/// Returns the error for a block of a key that the store does not know. Any part may be the secret, so none is quoted.
+pub(super) fn idle_refusal(parts: &[String], name: &str) -> String {
+    let mut text = format!(
+        "KEY has no counts in {name}, so it may be mistyped, or a credential that a block would store in plain text.\n\
+         Nothing was changed. To block the ID of an idle customer, add --force.\n\
+         Middleware counts Authorization, Proxy-Authorization and Cookie by the value's SHA-256. \
+         Replace a credential with:"
+    );
+    for (at, part) in parts.iter().enumerate() {
+        let subject = if parts.len() == 1 { "KEY".to_owned() } else { format!("part {} of KEY", at + 1) };
+        let [whole, with_bearer] = digests(part);
+        text += &format!("\n  {whole}  # if {subject} is the header's whole value");
+        text += &format!("\n  {with_bearer}  # if the header has \"Bearer \" before {subject}");
+    }
+    if parts.len() > 1 {
+        text += "\nIf these parts are one value with spaces, quote it to get its digest.";
+    }
+    text
 }
 
 /// Returns a line for a token that was not found in either form, and nothing for any other key.

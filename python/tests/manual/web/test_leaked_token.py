@@ -8,31 +8,80 @@ import sys
 from pathlib import Path
 
 import manual
+import pytest
 from conftest import Redis
 from flask import Flask
 from interfaces import call
+from redis import Redis as Client
 
 from ratelimit.web import RateLimit, by_header
 
 SECTION = manual.page("docs/guides/production.md").section("Block a leaked token")
+DIGEST = re.compile(r"\b[0-9a-f]{64}\b")
+
+
+class Service:
+    """An application that counts by a header, and the CLI for its store."""
+
+    def __init__(self, header: str, store: Redis, directory: Path) -> None:
+        self._header, self._url, self._directory = header, store.url, directory
+        limit = RateLimit("sliding 9/day", name="api", store=store.url, key=by_header(header), deadline_ms=60_000)
+        self._app = Flask("app")
+        self._app.route("/")(limit.flask(lambda: ""))
+
+    def status(self, value: str) -> int:
+        return call(self._app, lines=[(self._header, value.encode())]).status
+
+    def cli(self, command: str, status: int = 0) -> str:
+        environment = {**os.environ, "RATELIMIT_STORE": self._url}
+        arguments = [sys.executable, "-m", *shlex.split(command)]
+        done = subprocess.run(arguments, env=environment, cwd=self._directory, capture_output=True, text=True)
+        assert done.returncode == status, done.stderr
+        return done.stdout + done.stderr
+
+    def block(self, key: str, status: int = 0) -> str:
+        return self.cli(SECTION.inline("ratelimit key block").replace("DIGEST", shlex.quote(key)), status)
 
 
 def test_the_digest_that_show_prints_blocks_the_client(own_redis: Redis, tmp_path: Path) -> None:
-    def cli(command: str) -> str:
-        environment = {**os.environ, "RATELIMIT_STORE": own_redis.url}
-        arguments = [sys.executable, "-m", *shlex.split(command)]
-        return subprocess.check_output(arguments, env=environment, cwd=tmp_path, text=True)
-
-    def status(token: bytes) -> int:
-        return call(app, lines=[("authorization", b"Bearer " + token)]).status
-
-    key = by_header("Authorization")
-    limit = RateLimit("sliding 9/day", name="api", store=own_redis.url, key=key, deadline_ms=60_000)
-    app = Flask("app")
-    app.route("/")(limit.flask(lambda: ""))
-    assert status(b"TOKEN") == 200
-    shown = cli(SECTION.inline("ratelimit key show"))
+    service = Service("authorization", own_redis, tmp_path)
+    assert service.status("Bearer TOKEN") == 200
+    shown = service.cli(SECTION.inline("ratelimit key show"))
     assert "1 used" in shown
-    (digest,) = re.findall(r"\b[0-9a-f]{64}\b", shown)
-    cli(SECTION.inline("ratelimit key block").replace("DIGEST", digest))
-    assert [status(b"TOKEN"), status(b"other")] == [429, 200]
+    (digest,) = DIGEST.findall(shown)
+    service.block(digest)
+    assert [service.status(value) for value in ["Bearer TOKEN", "bearer  TOKEN", "Bearer other"]] == [429, 429, 200]
+
+
+@pytest.mark.parametrize(
+    ("header", "typed", "line", "sent"),
+    [
+        ("authorization", "Token  s3cret", "whole value", "Token s3cret"),
+        ("authorization", "s3cret", '"Bearer "', "BEARER s3cret"),
+        ("cookie", "session=s3cret", "whole value", "session=s3cret"),
+    ],
+)
+def test_the_refusal_of_an_idle_credential_has_its_digest(
+    own_redis: Redis, tmp_path: Path, header: str, typed: str, line: str, sent: str
+) -> None:
+    service = Service(header, own_redis, tmp_path)
+    assert service.status("other") == 200
+    refusal = service.block(typed, status=2)
+    assert "s3cret" not in refusal + service.cli("ratelimit key list --name api")
+    (digest,) = [digest for text in refusal.splitlines() if line in text for digest in DIGEST.findall(text)]
+    service.block(digest)
+    assert service.status(sent) == 429
+
+
+def test_a_secret_that_a_block_has_stored_is_listed_and_erased(own_redis: Redis, tmp_path: Path) -> None:
+    """These are the commands of the changelog's upgrade step."""
+    service = Service("authorization", own_redis, tmp_path)
+    assert service.status("other") == 200
+    service.cli("ratelimit key block 'Token s3cret' --name api --force")
+    listed = service.cli("ratelimit key list --name api --top 100000")
+    (key,) = re.findall(r"^ +blocked .*  (.*)$", listed, re.MULTILINE)
+    assert key == "'Token s3cret'"
+    with Client.from_url(own_redis.url) as client:
+        assert client.keys("*s3cret*")
+        service.cli(f"ratelimit key reset {key} --name api")
+        assert not client.keys("*s3cret*")

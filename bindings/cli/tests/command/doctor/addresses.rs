@@ -89,7 +89,7 @@ fn the_key_of_a_client_and_a_key_that_is_no_address_get_no_warning() {
     let service = Service::start();
     for key in ["192.0.2.1", "2001:db8:7::/64", "2001:db8::/48", "2001::/16", "ada", "192.0.2.1/login", "192.0.2.1/99"]
     {
-        assert_eq!(service.warnings("block", &[key]), "", "{key}");
+        assert_eq!(service.warnings("block", &[key, "--force"]), "", "{key}");
     }
     assert_eq!(service.warnings("block", &["192.0.2.1", "ada"]), "");
 }

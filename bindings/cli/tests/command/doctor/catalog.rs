@@ -68,11 +68,14 @@ fn an_operator_needs_only_the_url(url: &str) {
     let json: Value = serde_json::from_str(&ok(url, &["key", "reset", "bob", "--name", "api", "--json"])).unwrap();
     assert_eq!((&json["was_stored"], &json["usage"][1]["used"]), (&json!(true), &json!(3)));
 
+    let error = fails(url, &["key", "block", "idle", "--name", "api", "--limit", NEW], 2);
+    assert!(error.contains("has only:"), "a wrong limit comes before the advice for an idle key: {error}");
+
     let _edited = service(url, "api", NEW);
     let error = fails(url, &["key", "show", "ada", "--name", "api"], 2);
     assert!(error.contains(OLD) && error.contains(NEW), "{error}");
     // From the second command on, the key is in use.
-    for verb in [&["block"][..], &["block"], &["block", "--force", "--json"], &["reset"]] {
+    for verb in [&["block", "--force"][..], &["block"], &["block", "--json"], &["reset"]] {
         let (status, _, err) = cli(url, &[&["key"], verb, &["eve", "--name", "api", "--limit", OLD]].concat());
         assert!(status == 0 && err.contains("warning: \"api\" has several") && err.contains(NEW), "{verb:?}: {err}");
     }
@@ -159,7 +162,7 @@ fn in_a_directory_one_command_shows_a_key_under_all_limits() {
 fn a_limit_that_is_not_in_the_catalog_needs_force_or_an_existing_key() {
     let server = Server::start("redis-server", &[]);
     let (url, block) = (&server.url(), ["key", "block", "ada", "--name", "api", "--limit", NEW]);
-    ok(url, &["key", "block", "bob", "--name", "api", "--limit", NEW]);
+    ok(url, &["key", "block", "bob", "--name", "api", "--limit", NEW, "--force"]);
     assert!(limits(url).is_empty(), "the CLI never writes the catalog");
     let _service = service(url, "api", OLD);
     assert!(fails(url, &block, 2).contains("--force"));
@@ -176,7 +179,7 @@ fn a_catalog_that_cannot_be_read_is_needed_only_without_a_limit() {
     let server = Server::start("redis-server", &[]);
     server.run("ACL SETUSER ada on >hidden ~rl1:api:* +@all");
     let (url, block) =
-        (&format!("redis://ada:hidden@127.0.0.1:{}", server.port), ["key", "block", "x", "--name", "api"]);
+        (&format!("redis://ada:hidden@127.0.0.1:{}", server.port), ["key", "block", "192.0.2.1", "--name", "api"]);
     assert!(fails(url, &block, 1).contains("add --limit"));
     assert!(ok(url, &[&block[..], &["--limit", OLD]].concat()).contains("warning: the catalog cannot be read"));
     assert!(fails("", &["limits", "redis://:a", "hidden@127.0.0.1"], 2).contains("limits takes one URL"));

@@ -43,6 +43,7 @@ fn a_leaked_credential_is_found_and_blocked_by_its_digest(url: &str) {
         assert_eq!([&json["hashed_key"], &json["usage"][0]["used"]], [&json!([key]), &json!(3)]);
         refuses(url, &[value], &key);
         refuses(url, &[&format!(" {value}\t")], &key);
+        refuses(url, &[&value.replace("Bearer", "bearer \t")], &key);
 
         // This block outlasts the counts, and so hides them.
         ok(url, &words("block", &[&key, "--for", "7d"]));
@@ -87,7 +88,7 @@ mod in_a_directory {
     fn a_token_without_counts_is_refused_however_it_is_typed() {
         let (_directory, url) = &store();
         let _api = service(url, "api", LIMIT);
-        for value in [TOKEN, "Basic hidden", "bearer hidden"] {
+        for value in [TOKEN, "Basic hidden", "bearer hidden", "BEARER  hidden", "Bearer\thidden"] {
             refuses(url, &[value], &digest(value));
             for show in [vec!["key", "show", value], words("show", &[value])] {
                 let note = format!("SHA-256 has no counts either: {}\nIf the limit is per route, ", digest(value));
@@ -98,7 +99,48 @@ mod in_a_directory {
         refuses(url, &["/a", TOKEN], &format!("/a {}", digest(TOKEN)));
         assert!(ok(url, &words("list", &[])).starts_with("api: 0 keys in use"));
         for parts in [&["Bearer"][..], &["Basically ada"], &["Basic", "ada"], &["basic cable"]] {
-            ok(url, &words("block", parts));
+            ok(url, &words("reset", parts));
+        }
+    }
+
+    #[test]
+    fn a_block_of_an_unknown_key_is_refused_with_the_digests_of_each_part() {
+        let (_directory, url) = &store();
+        let _api = service(url, "api", LIMIT);
+        let upper_case = digest(TOKEN).to_uppercase();
+        for parts in [&["hidden"][..], &["Token hidden"], &[COOKIE], &["hidden", "hidden too"], &["42"], &[&upper_case]]
+        {
+            let error = fails(url, &words("block", &[parts, &["--json"]].concat()), 2);
+            assert!(error.contains("idle customer, add --force"), "{error}");
+            for part in parts {
+                assert!(error.contains(&digest(part)) && error.contains(&digest(&format!("Bearer {part}"))), "{error}");
+            }
+        }
+        assert!(fails(url, &words("block", &["basic  hidden"]), 2).contains(&digest("Basic hidden")));
+        assert!(ok(url, &words("list", &[])).starts_with("api: 0 keys in use"));
+    }
+
+    #[test]
+    fn an_address_a_digest_and_a_blocked_key_need_no_counts() {
+        let (_directory, url) = &store();
+        let (_free, paid) = (service(url, "api", LIMIT), service(url, "api", "sliding 900/day"));
+        let _ = paid.block("bob", 3_600_000).wait().unwrap();
+        ok(url, &words("block", &["ada", "--force"]));
+        let key = digest(TOKEN);
+        for parts in [&["ada"][..], &["bob"], &[&key], &["GET /a", &key], &["2001:db8::/64"], &["192.0.2.1", "eve"]] {
+            assert!(ok(url, &words("block", parts)).contains(" in api: blocked until "), "{parts:?}");
+        }
+    }
+
+    #[test]
+    fn counts_of_a_view_or_of_one_policy_of_a_stack_suffice() {
+        let (_directory, url) = &store();
+        let api = service(url, "api", "sliding 5/1ms; sliding 100/day");
+        let plan = "sliding 50/1ms; sliding 900/day";
+        for (key, options) in [("ada", &[][..]), ("bob", &["--with-limits", plan])] {
+            let _ = api.with_limits(plan).unwrap().charge(key, 1).wait().unwrap();
+            ok(url, &[&["key", "block", key, "--name", "api"], options].concat());
+            assert!(api.peek(key).wait().unwrap().blocked);
         }
     }
 

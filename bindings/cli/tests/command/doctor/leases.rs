@@ -50,7 +50,8 @@ fn shows_and_resets(url: &str) {
     let _third = acquire().unwrap();
     assert_eq!(json("reset"), json!({ "was_stored": true, "policies": null, "usage": usage(1) }));
 
-    assert_eq!(json("block")["limit"], Value::Null);
+    let blocked: Value = serde_json::from_str(&ok(&["block", "ada", "--force", "--json"])).unwrap();
+    assert_eq!(blocked["limit"], Value::Null);
     assert!(ok(&["show", "ada"]).starts_with("ada in jobs: blocked until ") && acquire().is_err());
     assert!(ok(&["reset", "ada"]).contains("lifted a block") && acquire().is_ok());
 }
