@@ -1,7 +1,9 @@
 // Requests for which `keyGenerator` returns nothing, in the frameworks whose usual library has that option.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { start, statuses } from "../../support/servers.mjs";
+import Fastify from "fastify";
+import { rateLimit as plugin } from "ratelimit-rs/fastify";
+import { frameworks, start, statuses } from "../../support/servers.mjs";
 import { expectWarnings, warnings } from "../../support/web-warnings.mjs";
 
 const TWO = "sliding 2/day";
@@ -51,3 +53,28 @@ for (const name of ["Express 5", "Hono"]) {
     assert.deepEqual(await statuses(app, "/", 3), SHARED);
   });
 }
+
+const [ada, bob] = [() => "ada", () => "bob"];
+const TWO_KEYS = /keyGenerator is given beside key, but a limit has only one key\. Rename keyGenerator to key/;
+
+for (const name of Object.keys(frameworks)) {
+  test(`${name}: keyGenerator beside another key fails at startup`, async (context) => {
+    const startWith = (options) => start(context, name, () => [{ path: "/", limits: [[TWO, options]] }]);
+    await assert.rejects(startWith({ key: ada, keyGenerator: bob }), TWO_KEYS);
+    assert.deepEqual(await statuses(await startWith({ key: ada, keyGenerator: ada }), "/", 3), SHARED);
+    const disabled = await startWith({ key: ada, keyGenerator: bob, enabled: false });
+    assert.deepEqual(await statuses(disabled, "/", 3), UNLIMITED);
+  });
+}
+
+test("Fastify with max: two keys fail even without a global limit, and one function in both options is one key", async () => {
+  await assert.rejects(Fastify().register(plugin, { global: false, key: ada, keyGenerator: bob }).ready(), TWO_KEYS);
+  for (const max of [2, (_request, _key) => 2]) {
+    const app = await Fastify().register(plugin, { max, key: ada, keyGenerator: ada });
+    app.get("/", async () => "");
+    const found = [];
+    for (let sent = 0; sent < 3; sent++) found.push((await app.inject("/")).statusCode);
+    assert.deepEqual(found, SHARED);
+  }
+  expectWarnings();
+});

@@ -90,7 +90,7 @@ const WRONG = [
   [{ store: {} }, /shared/],
   [{ store: "nowhere", name: "a" }, /redis/],
   [{ store: redis.url, name: "a", deadlineMs: -1 }, /^deadlineMs is -1/],
-  [{ onStoreError: "deny" }, /^onStoreError needs store/],
+  [{ onStoreError: "deny" }, /^onStoreError needs store.* pass onStoreError to shared/],
   [{ passOnStoreError: true }, /write onStoreError/],
 ];
 
