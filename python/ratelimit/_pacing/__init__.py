@@ -4,13 +4,13 @@ import logging
 import time
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
-from typing import Generic, NamedTuple, TypeVar
+from typing import Generic, NamedTuple, TypeVar, cast
 from urllib.parse import urlsplit
 
 from .._guard import require
 from .._handle import Handle, Key
 from .._limiter import Limiter
-from .._ratelimit import _pause_ms, _shown
+from .._ratelimit import Decision, _pause_ms, _shown
 from .._waiting.tasks import yield_to_loop
 
 Request = TypeVar("Request")
@@ -27,6 +27,8 @@ class Sent(NamedTuple):
     key: Key
     backoff_ms: int
     """The key's back-off when the request left. Requests in flight together have the same, so they double it once."""
+    decision: Decision | None
+    """None for a free request."""
 
 
 class Pacer(Generic[Request]):
@@ -60,26 +62,38 @@ class Pacer(Generic[Request]):
     def acquire(self, request: Request, url: str) -> Sent:
         """Waits for a request's permits, or raises `RateLimited`."""
         key, cost = self._key_and_cost(request, url)
+        decision = None
         if not is_free(cost):
-            require(self._limiter.consume(key, cost, timeout=self._timeout), key)
-        return Sent(key, self._backoff_ms(key))
+            decision = require(self._limiter.consume(key, cost, timeout=self._timeout), key)
+        return Sent(key, self._backoff_ms(key), decision)
 
     async def aacquire(self, request: Request, url: str) -> Sent:
         key, cost = self._key_and_cost(request, url)
+        decision = None
         if not is_free(cost):
             # Otherwise the first permits of a batch would age while its other tasks prepare their requests.
             await yield_to_loop()
-            require(await self._limiter.aconsume(key, cost, timeout=self._timeout), key)
-        return Sent(key, self._backoff_ms(key))
+            decision = require(await self._limiter.aconsume(key, cost, timeout=self._timeout), key)
+        return Sent(key, self._backoff_ms(key), decision)
+
+    def refund(self, sent: Sent) -> None:
+        """Refunds a request that has reached no server, unless the store is an increment function, which cannot."""
+        if sent.decision is not None and self._limiter._function is None:
+            cast(Limiter, self._limiter).refund(sent.key, sent.decision)
 
     def pause(self, sent: Sent, status: int, headers: Headers) -> None:
         """Blocks the key if the response asks for a pause. A failure is only logged: the response must not be lost."""
-        if ms := self._read_pause_ms(sent, status, headers):
-            try:
-                self._limiter.block(sent.key, ms=ms)
-            except Exception as error:
-                self._warn_failed(error)
-        self._record(sent, status, ms)
+        self._block(sent, status, self._read_pause_ms(sent, status, headers))
+
+    def pause_for_retry(self, sent: Sent, status: int, headers: Headers, sleep_s: float) -> bool:
+        """Like `pause`, before a retry that sleeps for `sleep_s`. Returns whether the key is paused for the full time.
+
+        A pause that outlasts the sleep and the timeout would fail the retry, so it ends with the sleep instead.
+        """
+        ms = self._read_pause_ms(sent, status, headers)
+        can_wait = self._timeout is None or ms <= 1000 * (sleep_s + self._timeout)
+        self._block(sent, status, ms if can_wait else int(1000 * sleep_s))
+        return can_wait
 
     async def apause(self, sent: Sent, status: int, headers: Headers) -> None:
         if ms := self._read_pause_ms(sent, status, headers):
@@ -94,6 +108,17 @@ class Pacer(Generic[Request]):
         if code not in self._warned:
             self._warned.add(code)
             logging.getLogger("ratelimit").warning("%s: %s", code, message, extra={"ratelimit_warning": code})
+
+    def _block(self, sent: Sent, status: int, ms: int) -> None:
+        if ms:
+            try:
+                self._limiter.block(sent.key, ms=ms)
+            except TimeoutError:
+                # A limiter never raises it, so it is the caller's, as from `gevent.Timeout` or a signal handler.
+                raise
+            except Exception as error:
+                self._warn_failed(error)
+        self._record(sent, status, ms)
 
     def _key_and_cost(self, request: Request, url: str) -> tuple[Key, int]:
         key = host_and_port(url) if self._key is None else self._key(request) if callable(self._key) else self._key

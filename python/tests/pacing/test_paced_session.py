@@ -2,18 +2,20 @@
 
 import doctest
 import inspect
-import re
+import socket
 from collections.abc import Iterator
 from typing import Any
+from unittest.mock import patch
 
 import manual
 import pytest
+from conftest import free_port
 from paced_api import Api, serve
 from requests import Session, exceptions
 from requests.adapters import HTTPAdapter
 from urllib3 import Retry
 
-from ratelimit import Limiter, RateLimited
+from ratelimit import Limiter, ManualClock, RateLimited, shared
 from ratelimit.requests import PacedAdapter
 
 EXAMPLES = {
@@ -72,7 +74,7 @@ def test_another_adapter_inside_a_paced_one_is_paced(prefix: str, api: Api) -> N
     assert len(api.paths) == 3
 
 
-def retrying_session(calls: Limiter, retry: Retry, timeout: float = 0) -> Session:
+def retrying_session(calls: Any, retry: Retry, timeout: float = 0) -> Session:
     session = Session()
     session.mount("http://", PacedAdapter(calls, adapter=HTTPAdapter(max_retries=retry), timeout=timeout))
     return session
@@ -109,11 +111,87 @@ def test_an_adapter_retries_freely_where_it_is_not_paced(api: Api) -> None:
     assert type(retry) is Retry
 
 
-def test_the_retry_of_the_docstring_leaves_a_429_to_the_pause(api: Api) -> None:
-    advised = re.search(r"`max_retries=(.*?)`", inspect.getdoc(PacedAdapter))[1]
-    api.replies += [(0, {}), (429, {"retry-after": "600"})]
-    with retrying_session(Limiter("sliding 9/day"), eval(advised)) as session:
-        assert session.get(api.url).status_code == 429
-        with pytest.raises(RateLimited):
-            session.get(api.url)
-    assert len(api.paths) == 2
+@pytest.fixture
+def refusing(api: Api) -> Iterator[str]:
+    """The host and port of a socket that does not listen. `api` hides the proxies of the environment."""
+    with socket.socket() as bound:
+        bound.bind(("127.0.0.1", 0))
+        yield f"127.0.0.1:{bound.getsockname()[1]}"
+
+
+@pytest.mark.parametrize("retries", [0, 5])
+@pytest.mark.parametrize("is_proxy", [False, True])
+def test_a_call_that_never_connects_costs_one_attempt(retries: int, is_proxy: bool, refusing: str) -> None:
+    calls, url = Limiter("sliding 9/day"), f"http://{refusing}"
+    with retrying_session(calls, Retry(retries)) as session, pytest.raises(exceptions.ConnectionError):
+        session.get(url, proxies={"http": url, "no_proxy": ""} if is_proxy else None)
+    assert calls.remaining(refusing) == 8
+
+
+def test_nested_adapters_each_refund_their_own_cost(refusing: str) -> None:
+    route, total = Limiter("sliding 9/day"), shared("sliding 9/day", name="total", store="memory://")
+    inner = PacedAdapter(total, cost=2, adapter=HTTPAdapter(max_retries=3), timeout=0)
+    with Session() as session:
+        session.mount("http://", PacedAdapter(route, adapter=inner, timeout=0))
+        with pytest.raises(exceptions.ConnectionError):
+            session.get(f"http://{refusing}")
+    assert (route.remaining(refusing), total.remaining(refusing)) == (8, 7)
+
+
+@pytest.mark.parametrize("is_function", [False, True])
+def test_retries_go_on_if_the_store_cannot_refund(is_function: bool, refusing: str) -> None:
+    store = (lambda *_: 1) if is_function else f"redis://127.0.0.1:{free_port()}"
+    calls = shared("9/day", name="no-refund", store=store, on_store_error="local")
+    with retrying_session(calls, Retry(2), timeout=60) as session, pytest.raises(exceptions.ConnectionError):
+        session.get(f"http://{refusing}")
+    assert calls.stats().allowed == 3
+
+
+@pytest.mark.parametrize(("headers", "options", "pauses_ms"), [
+    ({"retry-after": "30"}, {}, [30_000]),
+    ({"retry-after": "5", "retry-after-ms": "900000"}, {}, [5000]),
+    ({"ratelimit-remaining": "0", "ratelimit-reset": "900"}, {"backoff_factor": 2}, [0, 4000]),
+    ({"retry-after": "900"}, {"respect_retry_after_header": False}, [0]),
+])  # fmt: skip
+def test_others_pause_while_a_retry_sleeps(headers: Any, options: Any, pauses_ms: list[int], api: Api) -> None:
+    def sleep(*_: object) -> None:
+        found.append(calls.peek(api.key).retry_after_ms)
+        clock.advance(found[-1])
+
+    clock, found = ManualClock(), []
+    calls = Limiter("sliding 9/day", clock=clock)
+    api.replies += [(429, headers)] * len(pauses_ms)
+    retry = Retry(3, status_forcelist=[429], **options)
+    with retrying_session(calls, retry) as session, patch.object(Retry, "sleep", sleep):
+        assert session.get(api.url).status_code == 200
+    assert found == pauses_ms
+
+
+def test_a_retry_waits_out_a_pause_that_urllib3_does_not_know(api: Api) -> None:
+    calls = Limiter("sliding 9/day")
+    api.replies.append((429, {"retry-after-ms": "20"}))
+    session = retrying_session(calls, Retry(1, status_forcelist=[429]), timeout=60)
+    with session, patch.object(calls, "block", wraps=calls.block) as block:
+        assert session.get(api.url).status_code == 200
+    block.assert_called_once_with(api.key, ms=20)
+
+
+@pytest.mark.parametrize(("policy", "headers", "error"), [
+    pytest.param("sliding 9/day", {"retry-after-ms": "600500"}, exceptions.RetryError, id="no retry left"),
+    pytest.param("sliding 1/s", {"retry-after-ms": "600500"}, exceptions.RetryError, id="no permit"),
+    pytest.param("sliding 9/day", {"retry-after": "600.5"}, exceptions.InvalidHeader, id="urllib3 rejects it"),
+])  # fmt: skip
+def test_a_429_that_ends_in_an_error_pauses(policy: str, headers: Any, error: type[Exception], api: Api) -> None:
+    calls = Limiter(policy, clock=ManualClock())
+    api.replies += [(429, headers)] * 2
+    with retrying_session(calls, Retry(1, status_forcelist=[429])) as session, pytest.raises(error):
+        session.get(api.url)
+    assert calls.peek(api.key).retry_after_ms == 600_500
+
+
+def test_the_timeout_of_the_caller_ends_the_wait_for_a_block(api: Api) -> None:
+    calls = Limiter("sliding 9/day")
+    api.replies.append((429, {}))
+    session = retrying_session(calls, Retry(0))
+    with session, patch.object(calls, "block", side_effect=TimeoutError), pytest.raises(TimeoutError):
+        session.get(api.url)
