@@ -112,6 +112,26 @@ def test_ctrl_c_ends_a_wait_and_takes_nothing() -> None:
     assert one.remaining("ada") == 1
 
 
+@pytest.mark.parametrize("error", ["TimeoutError", "ConnectionError"])
+def test_a_gevent_timeout_ends_a_wait_and_takes_no_permit(error: str) -> None:
+    program = f"""
+        from gevent import monkey; monkey.patch_all()
+        import gevent, ratelimit
+        clock = ratelimit.ManualClock()
+        one = ratelimit.Limiter("1/second", clock=clock)
+        one.check("ada")
+        # Ends a wait that has swallowed the error.
+        gevent.spawn_later(5, clock.advance, 1000)
+        try:
+            with gevent.Timeout(0.01, {error}):
+                one.consume("ada", timeout=None)
+        except {error}:
+            clock.advance(1000)
+        print(one.remaining("ada"))
+    """
+    assert said(program) == "1\n"
+
+
 # In several threads.
 
 
