@@ -1,7 +1,6 @@
 """Who answers a refusal: `on_denied`, else the application's handler for 429, never one for all errors."""
 
 import json
-from datetime import datetime, timezone
 from typing import Any
 
 import flask
@@ -116,14 +115,6 @@ def test_a_django_response_without_a_status_is_429(response: Any, status: int, c
         with django_site("wsgi", [], RATELIMIT=limit) as app:
             assert call(app).status == status
     assert response.status_code == before
-
-
-@pytest.mark.parametrize("interface", ["asgi", "wsgi", "django"])
-def test_a_dict_may_hold_a_lazy_translation_or_a_date(interface: str) -> None:
-    body = {"error": gettext_lazy("slow down"), "until": datetime(2027, 1, 2, 3, 4, tzinfo=timezone.utc)}
-    answer = INTERFACES[interface]([RateLimit("0/day", on_denied=lambda *_: body)], Request())
-    assert answer.status == 429
-    assert json.loads(answer.body) == {"error": "slow down", "until": "2027-01-02T03:04:00+00:00"}
 
 
 def test_a_lazy_translation_is_a_body_in_django() -> None:

@@ -1,6 +1,5 @@
 """The response to a denied request, independently of the framework."""
 
-import datetime
 import json
 import math
 from typing import Any, NamedTuple
@@ -8,6 +7,7 @@ from typing import Any, NamedTuple
 from ..._guard import RateLimited
 from ..._ratelimit import Decision
 from ...exception import RateLimitException
+from .json_data import data_of
 from .report import report_once
 
 HeaderPair = tuple[bytes, bytes]
@@ -38,7 +38,7 @@ class Denial(NamedTuple):
             body = custom.encode() if isinstance(custom, str) else custom
             return self._replace(content_type="text/plain; charset=utf-8", body=body)
         if isinstance(custom, (dict, list)):
-            return self._replace(content_type="application/json", body=json.dumps(custom, default=text_of).encode())
+            return self._replace(content_type="application/json", body=json.dumps(data_of(custom)).encode())
         if custom is not None:
             report_once(
                 f"wrong_result: on_denied returned {type(custom).__name__}, so the default denial is sent. Return a "
@@ -55,11 +55,6 @@ class Denial(NamedTuple):
         if getattr(self.custom, "status_code", None) == 200:
             report_once("wrong_result: on_denied returned a response with status 200. Give it the status 429")
         return self.custom
-
-
-def text_of(value: object) -> str:
-    """Converts what JSON has no type for, such as a date, a UUID or a lazy translation."""
-    return value.isoformat() if isinstance(value, (datetime.date, datetime.time)) else str(value)
 
 
 def decision_of(raised: Exception) -> Decision:
