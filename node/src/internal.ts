@@ -8,6 +8,7 @@ export { Counts, countsOf } from "./limiter/counts.js";
 export { engine, hot, platform } from "./engine/engine.js";
 export { asWritten, checkOptions, isInstance, misuse, requireOptions, show, withoutPassword, wrongType } from "./engine/error.js";
 export { client, credentialKey, headerKey, makeClient, missingKey, refunds, respond, termsOf } from "./http.js";
+export { unwrapped } from "./engine/identity.js";
 export { pack, readKey } from "./engine/key.js";
 export { Limiter } from "./limiter/limiter.js";
 export { adopt, checkClock, expectSeveralPolicies, hasFileStore, openStore } from "./limiter/open.js";

@@ -125,6 +125,11 @@ class ConcurrencyLimit implements Concurrency {
     this.#views = views.set(limit, this);
   }
 
+  /** @internal For `unwrapped`. */
+  get ratelimitSelf(): this {
+    return this;
+  }
+
   async run<T>(key: KeyLike, job: () => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
     if (typeof job !== "function") wrongType("job", job, "a function. Write run(key, () => work())");
     const id = nextId();

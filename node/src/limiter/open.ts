@@ -5,6 +5,7 @@ import { type Native, engine, platform } from "../engine/engine.js";
 import {
   BLOCK_RANGE, asWritten, checkKnownOptions, checkOptions, duration, fail, integer, misuse, requireOptions, wrongType,
 } from "../engine/error.js";
+import { unwrapped } from "../engine/identity.js";
 import { pack } from "../engine/key.js";
 import type { Handle, Options } from "./options.js";
 import { type Policies, adviseOneString, numbersOf, isPolicyString } from "../engine/policy.js";
@@ -96,7 +97,8 @@ export function openStore(policies: Policies, options: Options & { refusalMemory
 
 /** Wraps a newly opened limiter, and reports the warnings from opening it. */
 export function adopt(limiter: number, traits: Counts["traits"]): Counts {
-  const counts = new Counts(limiter, traits);
+  // `checkAll` compares the clocks of its limiters.
+  const counts = new Counts(limiter, traits.clock === undefined ? traits : { ...traits, clock: unwrapped(traits.clock) });
   for (const warning of storeWarnings()) report(warning);
   return counts;
 }

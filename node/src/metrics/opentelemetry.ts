@@ -2,7 +2,7 @@
 import { type Meter, createNoopMeter, metrics } from "@opentelemetry/api";
 import { report, wrongType } from "../internal.js";
 import { FAMILIES, samplesOf } from "./families.js";
-import { type Limiters, checkLimiters, entriesOf } from "./limiters.js";
+import { type Limiters, checkLimiters, entriesOf, identityOf } from "./limiters.js";
 
 export type { Limiters } from "./limiters.js";
 
@@ -37,7 +37,7 @@ export function observe(limiters: Limiters, meter: Meter = globalMeter()): void 
   const known = limitersOf(meter);
   observed.set(meter, [...(observed.get(meter) ?? []).filter((each) => each !== limiters), limiters]);
   for (const [name, value] of entriesOf(limiters)) {
-    if (known.has(name) && known.get(name) !== value) {
+    if (known.has(name) && identityOf(known.get(name)) !== identityOf(value)) {
       const message = `limiters[${JSON.stringify(name)}] is already observed on this meter, so it replaces the earlier limiter`;
       report({ code: "metrics", message });
     }

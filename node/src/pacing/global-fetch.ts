@@ -1,4 +1,5 @@
 // The global `fetch` as the one that a paced client sends with.
+import { unwrapped } from "../engine/identity.js";
 import type { Input } from "./fetch-arguments.js";
 
 export type Fetch = (input: Input, init?: RequestInit) => Promise<Response>;
@@ -56,7 +57,7 @@ export function overGlobalFetch(
       return original(input, init);
     }
     const current: Fetch = globalThis.fetch;
-    if (current === original || leadingBack.has(current)) return pace(original, input, init);
+    if (current === original || leadingBack.has(unwrapped(current))) return pace(original, input, init);
     const hooks = (globalThis as Runtime).process?.getBuiltinModule?.("node:async_hooks");
     if (hooks === undefined) return pace(original, input, init);
     const storage = (context ??= new hooks.AsyncLocalStorage());
@@ -79,5 +80,6 @@ export function overGlobalFetch(
 /** Marks a paced client, so that no other one sends through it when it becomes the global. */
 export function markPaced(paced: Fetch): Fetch {
   leadingBack.add(paced);
-  return paced;
+  // Enumerable, because `@nestjs/observe` replaces a function without properties that it finds in a provider's field.
+  return Object.assign(paced, { ratelimitSelf: paced });
 }

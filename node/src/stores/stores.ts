@@ -43,6 +43,11 @@ export class ClientStore {
     this.sender = sender;
     this.number = register(sender);
   }
+
+  /** @internal For `unwrapped`. */
+  get ratelimitSelf(): this {
+    return this;
+  }
 }
 
 /** One store per function and kind, even if the program opens its limiter on every request. */

@@ -46,6 +46,11 @@ export class ManualClock {
     Object.defineProperty(this, SLEEPERS, { value: new Sleepers() });
   }
 
+  /** @internal For `unwrapped`. */
+  get ratelimitSelf(): this {
+    return this;
+  }
+
   /** The current time in milliseconds. */
   get nowMs(): number {
     return this.#nowMs;

@@ -9,7 +9,9 @@ import { after, before, test } from "node:test";
 import { isDeepStrictEqual, promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { Cluster, onWarning, shared as sharedWithDefaults } from "ratelimit-rs";
+import { rateLimit } from "ratelimit-rs/nest";
 import * as wasm from "ratelimit-rs/wasm";
+import { injected } from "../support/nest-observe.mjs";
 import { freePort } from "../support/ports.mjs";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
@@ -202,6 +204,15 @@ test("every option of a cluster arrives", async () => {
     assert.throws(() => Cluster.join([], { listen, ...options }), { message });
   }
   assert.equal(await Cluster.join([], { listen: "0.0.0.0:0", insecure: true }).leave(), true);
+});
+
+test("a cluster that Nest injects in a proxy is a store", async (context) => {
+  const cluster = await injected(Cluster.join([], { listen: "127.0.0.1:0" }));
+  context.after(() => cluster.leave());
+  const limiter = shared("5/day", { name: "injected", store: cluster });
+  await limiter.ready(60000);
+  assert.equal((await limiter.check("ada")).remaining, 4);
+  assert.doesNotThrow(() => rateLimit("5/day", { name: "injected", store: cluster }));
 });
 
 test("two processes in a cluster share a limit without a server", async (context) => {

@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { Limiter, shared } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { RateLimit, RateLimitException, RateLimitModule, SkipRateLimit, rateLimit, settle } from "ratelimit-rs/nest";
+import { instrument } from "../../support/nest-observe.mjs";
 import { served, statuses } from "../../support/servers.mjs";
 import { expectWarnings } from "../../support/web-warnings.mjs";
 import { deadlineMs } from "../../support/time.mjs";
@@ -32,9 +33,11 @@ function controller(routes, ...own) {
   return Reflect.decorate([Controller(), ...own], Routes);
 }
 
-for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new FastifyAdapter()]]]) {
+const SETUPS = [["Express", () => []], ["Fastify", () => [new FastifyAdapter()]], ["Express with Observe", () => [], { instrument }]];
+
+for (const [index, [name, adapter, settings]] of SETUPS.entries()) {
   async function start(context, metadata) {
-    const nest = await NestFactory.create(Reflect.decorate([Module(metadata)], class {}), ...adapter(), { logger: false });
+    const nest = await NestFactory.create(Reflect.decorate([Module(metadata)], class {}), ...adapter(), { logger: false, ...settings });
     await nest.init();
     await nest.getHttpAdapter().getInstance().ready?.();
     return served(context, nest.getHttpServer());
@@ -57,10 +60,10 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
   }
 
   each("controllers with one class name in a store have separate counters", {
-    // The store outlives the test, so each adapter has another policy.
+    // The store outlives the test, so each setup has another policy.
     imports: [RateLimitModule.forRoot(TWO, { name: "site", store: "memory://" })],
     controllers: [["a"], ["b"], ["c", "own"], ["d", "own"]].map(([path, own]) =>
-      controller({ [path]: [] }, RateLimit(name === "Express" ? "sliding 1/2d" : "sliding 1/3d", own && { name: own }))),
+      controller({ [path]: [] }, RateLimit(`sliding 1/${index + 2}d`, own && { name: own }))),
   }, { b: [200, 429], a: [200, 429], c: [200], d: [429] });
 
   each("a decorator cannot inherit the store of the module's limiter, and warns", {
@@ -266,7 +269,7 @@ for (const [name, adapter] of [["Express", () => []], ["Fastify", () => [new Fas
     });
   }
 
-  if (name === "Express") {
+  if (name !== "Fastify") {
     class Passing {
       pass(next) {
         next();
