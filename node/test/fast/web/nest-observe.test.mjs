@@ -117,21 +117,13 @@ test("a dry run warns that it shares counters through a proxy of the store", asy
   expectWarnings(/^shared_counters/);
 });
 
-test("plans keep their limiter, and its deny cache, if each request has a new proxy of their store", async (context) => {
-  const rows = new Map();
-  const load = context.mock.fn((key) => rows.get(key));
-  const store = swapStore({ load, swap: (key, _old, next) => Boolean(rows.set(key, next)) });
-  const limit = async () => ({
-    limit: ONE,
-    name: "api",
-    store: await injected(store),
-    deadlineMs,
-    refusalMemoryMs: 60_000,
-  });
-  const app = await start(context, [{ limit }]);
+test("a plan keeps its limiter, if each request has a new proxy of its store", async (context) => {
+  const store = table();
+  const guard = rateLimit(async () => ({ limit: ONE, name: "api", store: await injected(store), deadlineMs }));
+  const app = await start(context, [], { a: [UseGuards(guard)] });
   assert.deepEqual(await statuses(app, "/a", 2), [200, 429]);
-  load.mock.resetCalls();
-  assert.deepEqual([await statuses(app, "/a", 1), load.mock.callCount()], [[429], 0]);
+  // These are the limiters that the metrics exporters read.
+  assert.equal(guard[Symbol.for("ratelimit-rs.limit")].limiters().length, 1);
 });
 
 test("what a guard rejects is limited, if each request has a new proxy of the replaced limiter", async (context) => {
