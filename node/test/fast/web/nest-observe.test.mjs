@@ -184,3 +184,9 @@ test("an application's own proxies of one limiter keep their keys apart, also in
   for (const path of ["/a", "/b"]) assert.deepEqual(await statuses(app, path, 2), [200, 429]);
   assert.deepEqual([limiter.remaining("a:ada"), limiter.remaining("b:ada")], [8, 8]);
 });
+
+test("a plan keeps its counters, if each request has a new proxy of a guard with a plan function", async (context) => {
+  const guard = rateLimit(() => ONE, { key });
+  const app = await start(context, [{ limit: () => injected(guard) }]);
+  assert.deepEqual(await statuses(app, "/a", 2), [200, 429]);
+});
