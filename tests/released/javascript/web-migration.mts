@@ -1,8 +1,12 @@
 /** The forms that an application of another library keeps or moves to. */
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
+import type { NextFunction, Request, Response } from "express";
 import Fastify from "fastify";
+import { type Context, Hono, type Next } from "hono";
+import * as forExpress from "ratelimit-rs/express";
 import { type PluginOptions, rateLimit } from "ratelimit-rs/fastify";
+import * as forHono from "ratelimit-rs/hono";
 import { SkipRateLimit } from "ratelimit-rs/nest";
 
 // The forms of other libraries that the middleware accepts.
@@ -32,4 +36,29 @@ import { SkipRateLimit } from "ratelimit-rs/nest";
   app.get("/", { config: { rateLimit: { max: async () => "sliding 5/minute" } } }, async () => "hello");
   app.setNotFoundHandler({ config: { rateLimit: "sliding 3/minute" } }, (_, reply) => reply.code(404).send());
   await app.ready();
+}
+
+// A `handler` that is declared apart from its options.
+{
+  const handler = (_request: Request, response: Response, _next: NextFunction, used: forExpress.OptionsUsed) =>
+    response.status(used.statusCode).json({ seconds: used.windowMs / 1000 });
+  forExpress.rateLimit({ limit: "sliding 50/15m", handler });
+  const inHono = (context: Context, _next: Next, used: forHono.OptionsUsed) => context.json({}, used.statusCode);
+  forHono.rateLimit({ limit: "sliding 50/15m", handler: inHono });
+}
+
+// Hono's `Env` as a type argument.
+{
+  type AppEnv = { Variables: { user: string } };
+  const app = new Hono<AppEnv>();
+  app.use(forHono.rateLimit<AppEnv>({ limit: "sliding 50/15m", keyGenerator: (context) => context.get("user") }));
+  app.use(forHono.rateLimit<AppEnv>((context) => (context.var.user ? null : "1/s"), { key: forHono.byIp() }));
+  // @ts-expect-error the application has no such variable
+  forHono.rateLimit<AppEnv>("1/s", { key: (context) => context.var.customer });
+
+  // Without the argument, one annotated callback does not narrow the context of the others.
+  const key = (context: Context<AppEnv>) => context.get("user");
+  app.use(forHono.rateLimit("1/s", { key, skip: (context) => context.get("isAdmin") }));
+  app.use(forHono.rateLimit({ limit: "1/s", key, cost: (context) => context.env.COST }));
+  ["1/s", { key, skip: (context) => context.get("isAdmin") }] satisfies Parameters<typeof forHono.rateLimit>;
 }
