@@ -81,6 +81,7 @@ class Part:
 
 RUST = '"$RATELIMIT_BUILT/ratelimit-bench"'
 STORES = "node benches/javascript/stores.mjs"
+MIDDLEWARE = "express-rate-limit @fastify/rate-limit hono-rate-limiter slowapi flask-limiter"
 PARTS = {
     "traffic": Part(
         ["python benches/python/traffic.py", "node benches/javascript/traffic.mjs"],
@@ -93,11 +94,12 @@ PARTS = {
             "node benches/javascript/check.mjs",
             f"{RUST} speed",
             f"{RUST} memory",
+            f"taskset -c 1 {RUST} http",
             'LD_LIBRARY_PATH="$RATELIMIT_PREFIX/lib" "$BENCH/check-go"',
-            "python benches/start.py",
+            "python benches/start.py limiters",
         ],
         "build-wheel build-npm-link build-go",
-        "Python limits floodgate-rs Node.js rate-limiter-flexible fast-ratelimit Rust governor Go",
+        "Python limits floodgate-rs Node.js rate-limiter-flexible fast-ratelimit Rust governor tower_governor Go",
     ),
     "stress": Part(
         ["python benches/python/sliding.py", "node benches/javascript/sliding.mjs", f"{RUST} sliding"],
@@ -109,15 +111,22 @@ PARTS = {
         "build-wheel build-npm-link",
         "Redis ioredis @fastify/rate-limit express-rate-limit hono-rate-limiter slowapi flask-limiter",
     ),
-    "requests": Part(
-        ["python benches/python/web.py", "node benches/javascript/web.mjs", f"taskset -c 1 {RUST} http"],
+    "added": Part(
+        [
+            *(
+                f"NODE_ENV=production node benches/javascript/added.mjs {name}"
+                for name in ("Express", "Fastify", "Hono")
+            ),
+            "python benches/python/added.py",
+        ],
         "build-wheel build-npm-link",
-        "slowapi flask-limiter express-rate-limit @fastify/rate-limit tower_governor",
+        MIDDLEWARE,
     ),
+    "imports": Part(["python benches/start.py middleware"], "build-wheel build-npm-link", MIDDLEWARE),
     "large": Part(
         ["python benches/python/large.py", "node benches/javascript/large.mjs"],
         "build-wheel build-npm-link",
-        "fastapi slowapi flask-limiter express-rate-limit @fastify/rate-limit hono-rate-limiter",
+        MIDDLEWARE,
     ),
     "stores": Part(
         [f'{RUST} stores "$REDIS_URL" "$FOLDER"', 'python benches/python/in_redis.py "$REDIS_URL"'],

@@ -30,3 +30,24 @@ def compare(what: str, beside: str, turns: int, create: Callable[[], tuple[Side,
                 seconds[side] += sides[side]() / turns
         if number > 0:
             report(what, beside, "s", *seconds)
+
+
+def compare_added(what: str, beside: str, turns: int, create: Callable[[], list[Side]]) -> None:
+    """Measures what our side and theirs add to a baseline, which is the first of three sides.
+
+    The rounds take turns too, so that a change in the machine's speed reaches them all and leaves the noise rule to
+    judge the differences.
+    """
+    if not is_wanted(what, beside):
+        return
+    sides = create()
+    for warm_up in sides:
+        warm_up()
+    rounds = [[0.0, 0.0, 0.0] for _ in range(ROUNDS)]
+    for turn in range(turns):
+        for seconds in rounds:
+            for place in range(len(sides)):
+                side = (turn + place) % len(sides)
+                seconds[side] += sides[side]() / turns
+    for baseline, ours, theirs in rounds:
+        report(what, beside, "s", ours - baseline, theirs - baseline)

@@ -12,8 +12,9 @@ bench-traffic: ## A sliding window in memory, under the traffic of simulated cli
 bench-memory: ## A check in memory in each language, and start-up time
 bench-stress: ## A sliding window in memory whose logs are all long
 bench-with-redis: ## A whole request to a real server that counts in Redis
-bench-requests: ## A whole request through middleware that counts in memory
-bench-large: ## Allowed and denied requests in applications with 500 routes
+bench-added: ## What middleware that counts in memory adds to an allowed and to a denied request
+bench-imports: ## The import of each middleware, with its first request
+bench-large: ## A route with its own limit in applications with 500 routes
 bench-stores: ## Latency and throughput of the file store, a cluster and Redis
 bench-redis: ## The Redis server's CPU time
 bench-postgres: ## The PostgreSQL store

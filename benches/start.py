@@ -1,13 +1,21 @@
-"""CPU time to import a library, create a limiter and check once, in a new process."""
+"""CPU time to import a library and use it once, in a new process: `start.py limiters | middleware`."""
 
+import os
 import subprocess
+import sys
 from functools import partial
 
 from rounds import Side, compare
 
+# The round that is not counted compiles Python's bytecode for the others, as pip does when it installs a package.
+# Node.js would read extra certificates in a thread, whose time would be counted.
+UNSET = {"PYTHONDONTWRITEBYTECODE", "NODE_COMPILE_CACHE", "NODE_EXTRA_CA_CERTS"}
+VARIABLES = {name: value for name, value in os.environ.items() if name not in UNSET}
+VARIABLES |= {"PYTHONPYCACHEPREFIX": os.environ["FOLDER"], "NODE_ENV": "production"}
+
 
 def side(*command: str) -> Side:
-    return lambda: float(subprocess.check_output(command, cwd="benches/javascript"))
+    return lambda: float(subprocess.check_output(command, cwd="benches/javascript", env=VARIABLES))
 
 
 def python(work: str) -> Side:
@@ -20,7 +28,11 @@ def node(work: str) -> Side:
     return side("node", "--input-type=module", "--eval", program)
 
 
-PAIRS = {
+def first_request(program: list[str], framework: str) -> tuple[Side, Side]:
+    return side(*program, framework, "ours"), side(*program, framework, "peer")
+
+
+LIMITERS = {
     ("Python, start-up", "limits"): (
         python("import ratelimit; ratelimit.Limiter('5/minute').check('a')"),
         python(
@@ -36,6 +48,15 @@ PAIRS = {
         ),
     ),
 }
+NODE, PYTHON = ["node", "first-request.mjs"], ["python", "../python/first_request.py"]
+MIDDLEWARE = {
+    ("Express", "express-rate-limit"): first_request(NODE, "Express"),
+    ("Fastify", "@fastify/rate-limit"): first_request(NODE, "Fastify"),
+    ("Hono", "hono-rate-limiter"): first_request(NODE, "Hono"),
+    ("FastAPI", "slowapi"): first_request(PYTHON, "FastAPI"),
+    ("Flask", "Flask-Limiter"): first_request(PYTHON, "Flask"),
+}
 
-for row in PAIRS:
-    compare(*row, 2, partial(PAIRS.__getitem__, row))
+pairs = {"limiters": LIMITERS, "middleware": MIDDLEWARE}[sys.argv[1]]
+for row in pairs:
+    compare(*row, 2, partial(pairs.__getitem__, row))

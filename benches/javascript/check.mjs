@@ -1,5 +1,6 @@
 // CPU time of a check, the collector's included, and memory for a key. Each pair runs in a process of its own, so that
 // none is slow because of what another has left behind.
+import assert from "node:assert";
 import { execFileSync } from "node:child_process";
 import { compare, cpuSeconds, isWanted, report } from "./rounds.mjs";
 
@@ -19,8 +20,8 @@ const eachOf = (keys) => Array.from({ length: keys }, (_, number) => keyOf(numbe
  * Calls in an order of chance, the same in each run: in the order in which they first came a Map's keys lie one behind
  * the other in memory, and no service's requests come so.
  */
-function callsOf(stringOf) {
-  return Array.from({ length: CALLS }, () => {
+function callsOf(stringOf, calls) {
+  return Array.from({ length: calls }, () => {
     seed = (Math.imul(seed, 1_664_525) + 1_013_904_223) >>> 0;
     return stringOf(Math.floor((seed / 2 ** 32) * KEYS));
   });
@@ -35,6 +36,22 @@ const ways = {
   native: (options) => limiterOf("ratelimit-rs", options),
   wasm: (options) => limiterOf("ratelimit-rs/wasm", options),
   wasmStack: (options) => limiterOf("ratelimit-rs/wasm", options, `${LIMIT}/hour; ${LIMIT}/day`),
+  async checkAll() {
+    const { checkAll, Limiter } = await import("ratelimit-rs");
+    const [first, second] = [new Limiter(`${LIMIT}/hour`), new Limiter(`${LIMIT}/day`)];
+    return (keys) => {
+      for (const key of keys) answer = checkAll([[first, key], [second, key]]);
+      assert(answer.allowed);
+    };
+  },
+  async twoChecks() {
+    const { Limiter } = await import("ratelimit-rs");
+    const [first, second] = [new Limiter(`${LIMIT}/hour`), new Limiter(`${LIMIT}/day`)];
+    return (keys) => {
+      for (const key of keys) answer = first.check(key).allowed && second.check(key);
+      assert(answer.allowed);
+    };
+  },
   /** What one writes by hand: a Map of counters in one window, and the same object for an answer. */
   async map() {
     const rows = new Map();
@@ -85,21 +102,22 @@ const PAIRS = [
   ["Node.js", "a plain `Map`", "native", "map"],
   ["Node.js", "fast-ratelimit", "native", "fast"],
   ["Node.js, reused key strings", "fast-ratelimit", "native", "fast", { reusesStrings: true }],
+  ["Node.js, `checkAll`", "our two checks", "checkAll", "twoChecks", { calls: 20_000 }],
   ["WebAssembly", "a plain `Map`", "wasm", "map"],
 ];
 
-async function pair([what, beside, ours, peer, { reusesStrings = false } = {}]) {
+async function pair([what, beside, ours, peer, { reusesStrings = false, calls = CALLS } = {}]) {
   const [run, other] = [await ways[ours](), await ways[peer]()];
   const stored = eachOf(KEYS);
   for (const each of [run, other]) await each(stored);
   // A Map finds a string that it already holds by its cached hash and its address, without reading the characters.
   const stringOf = reusesStrings ? (number) => stored[number] : keyOf;
   const time = async (run) => {
-    const keys = callsOf(stringOf);
+    const keys = callsOf(stringOf, calls);
     // The keys of requests die young. These are all held at once, and to copy the new ones is the collector's work for
     // this bench, not for what it measures; after two passes it leaves them alone.
     for (const type of ["minor", "minor"]) gc({ type });
-    return (await cpuSeconds(() => run(keys))) / CALLS;
+    return (await cpuSeconds(() => run(keys))) / calls;
   };
   await compare(what, beside, TURNS, () => [() => time(run), () => time(other)]);
   // fast-ratelimit's timers, one for each key, would keep the process alive until the window ends.

@@ -3,7 +3,7 @@ import assert from "node:assert";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import Redis from "ioredis";
-import { Limiter, shared } from "ratelimit-rs";
+import { Limiter } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { Semaphore } from "redis-semaphore";
 import { compare } from "./rounds.mjs";
@@ -30,15 +30,10 @@ const side =
     return (clock() - began) / calls;
   };
 
-for (const [beside, limiter] of [
-  ["an awaited `Limiter.check`", new Limiter(POLICY)],
-  ["a check on `memory://`", shared(POLICY, { name: "bench", store: "memory://" })],
-]) {
-  const jobs = concurrency(PLACES);
-  await compare("in memory", beside, TURNS, () =>
-    [(key) => jobs.run(key, job), (key) => limiter.check(key)].map((call) => side(call, 20_000)),
-  );
-}
+await compare("in memory", "an awaited `Limiter.check`", TURNS, () => {
+  const [jobs, limiter] = [concurrency(PLACES), new Limiter(POLICY)];
+  return [(key) => jobs.run(key, job), (key) => limiter.check(key)].map((call) => side(call, 20_000));
+});
 
 const admin = new Redis(store);
 const serverInfo = async (name) => Number(new RegExp(`${name}:(\\d+)`).exec(await admin.info())[1]);

@@ -41,7 +41,7 @@ const REDIS_PEER = `${CLIENT} import { Ratelimit } from "@upstash/ratelimit";
   const limiter = new Ratelimit({ redis, limiter: Ratelimit.fixedWindow(100, "1 m") });
   export default { fetch: async ({ url }) => Response.json(await limiter.limit(url)) };`;
 
-const WRANGLER = "wrangler@4.178.0";
+const WRANGLER = "wrangler@4.180.0";
 const DATE = "2026-04-01";
 
 const bundle = (program, ...conditions) =>

@@ -28,6 +28,24 @@ export async function compare(what, beside, turns, create) {
   for (let number = 0; number < ROUNDS; number++) report(what, beside, "s", ...(await round(sides, turns)));
 }
 
+/**
+ * Measures what our side and theirs add to a baseline, which is the first of three warmed-up sides. The rounds take
+ * turns too, so that a change in the machine's speed reaches them all and leaves the noise rule to judge the differences.
+ */
+export async function compareAdded(what, beside, turns, sides) {
+  if (!isWanted(what, beside)) return;
+  const rounds = Array.from({ length: ROUNDS }, () => [0, 0, 0]);
+  for (let turn = 0; turn < turns; turn++) {
+    for (const seconds of rounds) {
+      for (let place = 0; place < sides.length; place++) {
+        const side = (turn + place) % sides.length;
+        seconds[side] += (await sides[side]()) / turns;
+      }
+    }
+  }
+  for (const [baseline, ours, theirs] of rounds) report(what, beside, "s", ours - baseline, theirs - baseline);
+}
+
 export async function cpuSeconds(run) {
   const began = process.cpuUsage();
   await run();

@@ -89,6 +89,19 @@ def ours(policy: str = f"{MANY}/hour", **options: Any) -> Callable[[str], object
     return ratelimit.Limiter(policy, **options).check
 
 
+def of_two_limiters() -> tuple[Side, Side]:
+    first, second = ratelimit.Limiter(f"{MANY}/hour"), ratelimit.Limiter(f"{MANY}/day")
+
+    def together(key: str) -> None:
+        assert ratelimit.check_all((first, key), (second, key)).allowed
+
+    def separately(key: str) -> None:
+        assert first.check(key).allowed
+        assert second.check(key).allowed
+
+    return side(together), side(separately)
+
+
 def resident() -> int:
     for line in Path("/proc/self/status").read_text(encoding="ascii").splitlines():
         if line.startswith("VmRSS:"):
@@ -112,6 +125,7 @@ def main() -> None:
     compare("Python", "limits", 6, lambda: (side(ours()), side(of_limits())))
     compare("Python", "floodgate-rs", 20, lambda: (side(ours()), side(of_floodgate())))
     compare("Python", "a plain dict", 10, lambda: (side(ours()), side(plain_dict())))
+    compare("Python, `check_all`", "our two checks", 4, of_two_limiters)
     if is_wanted(*(row := ("Python, memory per key", "limits"))):
         sizes = (float(subprocess.check_output([sys.executable, __file__, who])) for who in ("ours", "limits"))
         report(*row, "B", *sizes)

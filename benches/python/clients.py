@@ -1,6 +1,5 @@
 """Calls an ASGI or WSGI application without a server, and measures its CPU time."""
 
-import asyncio
 import io
 import time
 from collections.abc import Callable
@@ -28,6 +27,9 @@ Client = Callable[[Requests], tuple[float, list[Reply]]]
 
 
 def asgi(app: Any) -> Client:
+    # A WSGI application has not loaded it, so there it counts for a limiter that imports it.
+    import asyncio
+
     async def receive() -> Any:
         return {"type": "http.request", "body": b"", "more_body": False}
 

@@ -31,14 +31,9 @@ ROUTERS = {
 View = Callable[..., Any]
 
 
-def paths_of(has_limit: bool) -> list[str]:
-    """Returns a path for each route that has its own limit, or for each of the others."""
-    return [
-        f"/api{prefix}/{route.name}/7"
-        for prefix, routes in ROUTERS.items()
-        for route in routes
-        if route.has_limit == has_limit
-    ]
+def limited_paths() -> list[str]:
+    """Returns a path for each route that has its own limit."""
+    return [f"/api{prefix}/{route.name}/7" for prefix, routes in ROUTERS.items() for route in routes if route.has_limit]
 
 
 def our_limit(limit: int, name: str) -> RateLimit:

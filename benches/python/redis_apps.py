@@ -14,9 +14,9 @@ import slowapi.util
 import uvicorn
 from flask import Flask
 from gunicorn.app.base import BaseApplication
+from minimal_apps import fastapi_app, flask_app
 from ratelimit.web import RateLimit, RateLimitMiddleware
 from slowapi.middleware import SlowAPIASGIMiddleware
-from web import fastapi_app, flask_app
 from werkzeug.middleware.proxy_fix import ProxyFix
 
 POLICY, LIMIT = "sliding 100/minute", "100/minute"

@@ -127,7 +127,7 @@ async fn compare() -> Result<()> {
         }
         round(&mut servers, TURNS / 4).await?;
         let [ours, theirs] = round(&mut servers, TURNS).await?;
-        report("axum", "tower_governor", "s", ours, Some(theirs));
+        report("Rust, whole axum request", "tower_governor", "s", ours, Some(theirs));
     }
     Ok(())
 }
