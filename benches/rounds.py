@@ -1,7 +1,7 @@
 """Lets the sides of a comparison take turns, and prints each round as page.py reads it."""
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 ROUNDS = int(os.environ.get("ROUNDS", "9"))
 ROWS = os.environ.get("ROWS", "").splitlines()
@@ -32,22 +32,17 @@ def compare(what: str, beside: str, turns: int, create: Callable[[], tuple[Side,
             report(what, beside, "s", *seconds)
 
 
-def compare_added(what: str, beside: str, turns: int, create: Callable[[], list[Side]]) -> None:
-    """Measures what our side and theirs add to a baseline, which is the first of three sides.
+def interleaved_rounds(sides: Sequence[Side], turns: int) -> list[list[float]]:
+    """Returns each round's seconds for each side, after a turn that is not counted.
 
-    The rounds take turns too, so that a change in the machine's speed reaches them all and leaves the noise rule to
-    judge the differences.
+    The rounds take turns too, so a change in the machine's speed reaches them all.
     """
-    if not is_wanted(what, beside):
-        return
-    sides = create()
     for warm_up in sides:
         warm_up()
-    rounds = [[0.0, 0.0, 0.0] for _ in range(ROUNDS)]
+    rounds = [[0.0] * len(sides) for _ in range(ROUNDS)]
     for turn in range(turns):
         for seconds in rounds:
             for place in range(len(sides)):
                 side = (turn + place) % len(sides)
                 seconds[side] += sides[side]() / turns
-    for baseline, ours, theirs in rounds:
-        report(what, beside, "s", ours - baseline, theirs - baseline)
+    return rounds

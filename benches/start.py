@@ -3,11 +3,11 @@
 import os
 import subprocess
 import sys
-from functools import partial
 
-from rounds import Side, compare
+from rounds import Side, interleaved_rounds, is_wanted, report
 
-# The round that is not counted compiles Python's bytecode for the others, as pip does when it installs a package.
+TURNS = 3
+# The turn that is not counted compiles Python's bytecode for the others, as pip does when it installs a package.
 # Node.js would read extra certificates in a thread, whose time would be counted.
 UNSET = {"PYTHONDONTWRITEBYTECODE", "NODE_COMPILE_CACHE", "NODE_EXTRA_CA_CERTS"}
 VARIABLES = {name: value for name, value in os.environ.items() if name not in UNSET}
@@ -57,6 +57,7 @@ MIDDLEWARE = {
     ("Flask", "Flask-Limiter"): first_request(PYTHON, "Flask"),
 }
 
-pairs = {"limiters": LIMITERS, "middleware": MIDDLEWARE}[sys.argv[1]]
-for row in pairs:
-    compare(*row, 2, partial(pairs.__getitem__, row))
+for row, sides in {"limiters": LIMITERS, "middleware": MIDDLEWARE}[sys.argv[1]].items():
+    if is_wanted(*row):
+        for seconds in interleaved_rounds(sides, TURNS):
+            report(*row, "s", *seconds)

@@ -30,7 +30,7 @@ export async function compare(what, beside, turns, create) {
 
 /**
  * Measures what our side and theirs add to a baseline, which is the first of three warmed-up sides. The rounds take
- * turns too, so that a change in the machine's speed reaches them all and leaves the noise rule to judge the differences.
+ * turns too, so a change in the machine's speed reaches them all.
  */
 export async function compareAdded(what, beside, turns, sides) {
   if (!isWanted(what, beside)) return;
