@@ -37,15 +37,13 @@ class Framework:
     requests: int
     """The requests of one turn on one connection. A turn on 64 connections has four times as many."""
     warm_up: int
-    shows_redis: bool = False
-    """Whether the CPU time of Redis gets rows too. One framework in each language shows what batches save."""
 
 
 FRAMEWORKS = [
-    Framework("Fastify", "@fastify/rate-limit", NODE, 400, 20_000, shows_redis=True),
+    Framework("Fastify", "@fastify/rate-limit", NODE, 400, 20_000),
     Framework("Express", "express-rate-limit", NODE, 400, 20_000),
     Framework("Hono", "hono-rate-limiter", NODE, 400, 20_000),
-    Framework("FastAPI", "slowapi", PYTHON, 100, 1_000, shows_redis=True),
+    Framework("FastAPI", "slowapi", PYTHON, 100, 1_000),
     Framework("Flask", "Flask-Limiter", PYTHON, 100, 1_000),
 ]
 
@@ -151,7 +149,7 @@ def serving(framework: Framework, library: str, url: str, connections: int) -> I
 
 def compare(framework: Framework, connections: int, url: str) -> None:
     what = f"{framework.name}, {connections} connection{'s' if connections > 1 else ''}"
-    rows = [what, f"{what}, Redis"] if framework.shows_redis else [what]
+    rows = [what, f"{what}, Redis"]
     if not any(is_wanted(row, framework.peer) for row in rows):
         return
     requests = framework.requests * (4 if connections > 1 else 1)
@@ -163,7 +161,7 @@ def compare(framework: Framework, connections: int, url: str) -> None:
             seconds = [[0.0, 0.0] for _ in rows]
             for turn in range(TURNS):
                 for side in (turn % 2, 1 - turn % 2):
-                    for figures, figure in zip(seconds, sides[side].turn(requests), strict=False):
+                    for figures, figure in zip(seconds, sides[side].turn(requests), strict=True):
                         figures[side] += figure / TURNS
             for row, figures in zip(rows, seconds, strict=True):
                 report(row, framework.peer, "s", *figures)
