@@ -2,7 +2,7 @@
 
 import enum
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from decimal import Decimal
 from pathlib import PurePosixPath
@@ -63,6 +63,46 @@ def test_a_model_keeps_its_excluded_fields_out(interface: str, caplog: pytest.Lo
     shown = {"tier": "free"}
     with warns(caplog):
         assert sent(interface, values) == [shown, shown, shown, {"value": shown}, [shown]]
+
+
+def test_a_model_shows_nothing_that_it_keeps_out_of_its_text(interface: str) -> None:
+    class User(pydantic.BaseModel):
+        name: str = "ada"
+        password_hash: str = pydantic.Field("secret", repr=False)
+
+        @pydantic.computed_field(repr=False)
+        def token(self) -> str:
+            return "secret"
+
+    class OldUser(pydantic.v1.BaseModel):
+        name: str = "ada"
+        friends: list[Any] = []
+        referrer: Any = pydantic.v1.Field(None, exclude=True)
+        password_hash: str = pydantic.v1.Field("secret", repr=False)
+
+    class Named(Account):
+        def __str__(self) -> str:
+            return "ada"
+
+    class Masked(Account):
+        def __repr__(self) -> str:
+            return "***"
+
+    @dataclass
+    class Login:
+        name: str = "ada"
+        password: str = field(default="secret", repr=False)
+
+    ada = {"name": "ada"}
+    for value, shown in [
+        (User(), ada),
+        (OldUser(friends=[OldUser(), 1], referrer=OldUser()), ada | {"friends": [ada | {"friends": []}, 1]}),
+        (Named(), "ada"),
+        (Wrapper(value={"users": [User(), Login(), 1], "none": []}), {"value": {"users": [ada, ada, 1], "none": []}}),
+        (Wrapper(value=Masked()), {}),
+        (pydantic.RootModel[list[User]]([User()]), [ada]),
+    ]:
+        assert sent(interface, value) == shown
 
 
 def test_an_object_that_would_show_its_fields_is_null(interface: str, caplog: pytest.LogCaptureFixture) -> None:

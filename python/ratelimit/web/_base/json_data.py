@@ -4,8 +4,10 @@ No `repr` may reach the client, because it shows the fields that a Pydantic mode
 `__class__`, which proxies such as Django's `SimpleLazyObject` forward.
 """
 
+import dataclasses
 import datetime
 import json
+from collections.abc import Iterable
 from contextlib import suppress
 from types import MappingProxyType
 from typing import Any
@@ -21,12 +23,12 @@ def data_of(value: Any) -> Any:
         return {scalar_of(key): data_of(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
         return [data_of(item) for item in value]
-    if is_model(value):
+    if is_model(value) and not overrides(value, "__str__"):
         # A field may have a type that Pydantic cannot serialize.
         with suppress(Exception):
             if hasattr(value, "model_dump"):
-                return value.model_dump(mode="json", by_alias=True)
-            return json.loads(value.json(by_alias=True))
+                return value.model_dump(mode="json", by_alias=True, exclude=hidden_fields(value))
+            return json.loads(value.json(by_alias=True, exclude=hidden_fields(value)))
     return scalar_of(value)
 
 
@@ -52,11 +54,50 @@ def is_model(value: object) -> bool:
     return hasattr(kind, "model_dump") or (hasattr(kind, "__fields__") and hasattr(kind, "json"))
 
 
+def overrides(model: object, method: str) -> bool:
+    """Returns whether the application has replaced a method of a Pydantic model."""
+    owner = next(base for base in model.__class__.__mro__ if method in vars(base))
+    return owner.__module__.partition(".")[0] != "pydantic"
+
+
+def hidden_fields(model: Any) -> Any:
+    """Returns what a model keeps out of its text, as with `repr=False`, in the form of Pydantic's `exclude`."""
+    kind = model.__class__
+    if getattr(kind, "__pydantic_root_model__", False):
+        return hidden_parts(model.root)
+    shown = dict(model.__repr_args__())
+    if hasattr(kind, "model_dump"):
+        return hidden_among([*kind.model_fields, *kind.model_computed_fields], shown)
+    # In Pydantic 1, an entry in the argument replaces the field's own `exclude=True`.
+    excluded = {name: True for name, field in kind.__fields__.items() if field.field_info.exclude in (True, ...)}
+    return hidden_among(kind.__fields__, shown) | excluded
+
+
+def hidden_parts(value: Any) -> Any:
+    """Returns what the `repr` of a field's value hides. True stands for all of it."""
+    if is_model(value):
+        return overrides(value, "__repr__") or hidden_fields(value)
+    if dataclasses.is_dataclass(value):
+        fields = dataclasses.fields(value)
+        shown = {field.name: getattr(value, field.name) for field in fields if field.repr}
+        return hidden_among([field.name for field in fields], shown)
+    if isinstance(value, (list, tuple)):
+        value = dict(enumerate(value))
+    return hidden_among(value, value) if isinstance(value, dict) else {}
+
+
+def hidden_among(names: Iterable[Any], shown: dict[Any, Any]) -> dict[Any, Any]:
+    hidden = {name: hidden_parts(shown[name]) if name in shown else True for name in names}
+    return {name: parts for name, parts in hidden.items() if parts}
+
+
 def has_safe_text(value: object) -> bool:
     """Returns whether a value's `str` was written for readers, and is no list of its fields or items."""
     if isinstance(value, SCALARS):
         return True
-    if is_model(value) or isinstance(value, MappingProxyType):
+    if is_model(value):
+        return overrides(value, "__str__")
+    if isinstance(value, MappingProxyType):
         return False
     if isinstance(value, BaseException):
         # Its text shows its arguments, the `detail` of an HTTP exception, or the input that Pydantic has rejected.
