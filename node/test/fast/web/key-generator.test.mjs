@@ -55,13 +55,15 @@ for (const name of ["Express 5", "Hono"]) {
 }
 
 const [ada, bob] = [() => "ada", () => "bob"];
-const TWO_KEYS = /keyGenerator is given beside key, but a limit has only one key\. Rename keyGenerator to key/;
+const TWO_KEYS = /keyGenerator is given beside key, but a limit has only one key\. Remove one.* write key: undefined/;
 
 for (const name of Object.keys(frameworks)) {
   test(`${name}: keyGenerator beside another key fails at startup`, async (context) => {
     const startWith = (options) => start(context, name, () => [{ path: "/", limits: [[TWO, options]] }]);
     await assert.rejects(startWith({ key: ada, keyGenerator: bob }), TWO_KEYS);
-    assert.deepEqual(await statuses(await startWith({ key: ada, keyGenerator: ada }), "/", 3), SHARED);
+    for (const key of [ada, undefined]) {
+      assert.deepEqual(await statuses(await startWith({ key, keyGenerator: ada }), "/", 3), SHARED);
+    }
     const disabled = await startWith({ key: ada, keyGenerator: bob, enabled: false });
     assert.deepEqual(await statuses(disabled, "/", 3), UNLIMITED);
   });

@@ -73,6 +73,14 @@ def test_the_refusal_of_an_idle_credential_has_its_digest(
     assert service.status(sent) == 429
 
 
+def test_a_token_that_looks_like_a_digest_is_hashed_in_the_shell(own_redis: Redis, tmp_path: Path) -> None:
+    service, token = Service("authorization", own_redis, tmp_path), "ab" * 32
+    assert service.status(token) == 200
+    command = SECTION.inline("printf").replace("VALUE", token)
+    service.block(subprocess.check_output(["sh", "-c", command], text=True).split()[0])
+    assert service.status(token) == 429
+
+
 def test_a_secret_that_a_block_has_stored_is_listed_and_erased(own_redis: Redis, tmp_path: Path) -> None:
     """These are the commands of the changelog's upgrade step."""
     service = Service("authorization", own_redis, tmp_path)
