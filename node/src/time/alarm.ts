@@ -1,6 +1,6 @@
 // One timer shared by all sleeping calls. It keeps the process alive while there are any.
 import { type Sleeper, Sleepers } from "./sleepers.js";
-import { timerMs } from "./system-clock.js";
+import { timerMs } from "./timer-clock.js";
 
 /** The longest delay that `setTimeout` supports. A longer one would fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;

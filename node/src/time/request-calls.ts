@@ -3,7 +3,7 @@
 // Each call therefore has its own timer, and is polled only within its own request. If a call misses its heartbeat, the
 // other calls remove it from its queue. If it was merely late, it rejoins.
 import { PendingCall, type Start, calls, hooks } from "./calls.js";
-import { timerMs } from "./system-clock.js";
+import { timerMs } from "./timer-clock.js";
 
 /** How often a call signals that its request is still alive. */
 const HEARTBEAT_MS = 100;
