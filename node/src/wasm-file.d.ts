@@ -1,11 +1,11 @@
-/** The WebAssembly module: its bytes in Base64, or in a worker the compiled module. */
+/** A file of the WebAssembly module, in the form that the build gives it for the runtime. */
 declare module "*.wasm" {
-  const module: string | WebAssembly.Module;
+  const module: import("./engine/engine.js").WasmPart;
   export default module;
 }
 
 /** The same, or nothing in a bundle without stores. */
 declare module "*.wasm?stores" {
-  const module: string | WebAssembly.Module | undefined;
+  const module: import("./engine/engine.js").WasmPart | undefined;
   export default module;
 }

@@ -9,6 +9,9 @@ export type Engine = { readonly [Name in keyof Generated as CamelCased<Name>]: G
 
 type KeyPart = string | Uint8Array;
 
+/** A file of the WebAssembly module: compiled in a worker, and otherwise in Base64. In Node.js a function reads that. */
+export type WasmPart = WebAssembly.Module | string | (() => string);
+
 /** The calls of `bindings/javascript/src/hot.rs`. They read numeric arguments from `slots`, and write results there. */
 export interface Hot {
   /** Read it again after each call into Rust: it is replaced when WebAssembly memory grows. */
@@ -60,7 +63,7 @@ export const platform: {
   /** How to get the addon, on a platform that can have it. */
   advice?: string;
   /** Loads a part of the WebAssembly module, unless it is already loaded. */
-  loadPart?(part: WebAssembly.Module | string): void;
+  loadPart?(part: WasmPart): void;
   /** Set only where the end of a request cancels its I/O. */
   requestContext?(): RequestContext | undefined;
 } = {};

@@ -8,11 +8,11 @@ import records from "../../dist/records.wasm";
 import stores from "../../dist/stores.wasm";
 // A bundle without stores gets nothing here.
 import waiting from "../../dist/waiting.wasm?stores";
-import { type Engine, engine, platform } from "./engine.js";
+import { type Engine, type WasmPart, engine, platform } from "./engine.js";
 import { fail } from "./error.js";
 
 /** Returns the engine with a part loaded. Its parent must be loaded before the engine is used. */
-export function load(part: WebAssembly.Module | string | undefined): Engine {
+export function load(part: WasmPart | undefined): Engine {
   if (part === undefined) fail("unsupported", "store", "this bundle has no stores. Build it without the condition ratelimit-memory");
   platform.loadPart?.(part);
   return engine;
@@ -21,5 +21,5 @@ export function load(part: WebAssembly.Module | string | undefined): Engine {
 export const withHttp = (): Engine => load(http);
 export const withStores = (): Engine => (load(waiting), load(stores));
 /** Returns the parts that `withStores` loads, for another copy of the package. */
-export const storeParts = (): (WebAssembly.Module | string)[] => [waiting as WebAssembly.Module | string, stores];
+export const storeParts = (): WasmPart[] => [waiting as WasmPart, stores];
 export const withRecords = (): Engine => (withStores(), load(records));

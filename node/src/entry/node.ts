@@ -11,7 +11,7 @@ export { default } from "../index.js";
 
 declare const require: (name: string) => unknown;
 
-/** Exposes the addon's name only to tools that can handle it: see `addonFiles` in `build/bundle.mjs`. */
+/** Exposes the addon's name only to tools that can handle it: see `addonFiles` in `build/bundle-core.mjs`. */
 function named(): unknown {
   try {
     const { addon, errors = [] } = require("#addon") as { addon?: unknown; errors?: unknown[] };

@@ -1,9 +1,9 @@
 // Runs the package on the WebAssembly module.
 import { SLOTS } from "../engine/ffi.js";
-import { type Hot, hot, install, platform } from "../engine/engine.js";
+import { type Hot, type WasmPart, hot, install, platform } from "../engine/engine.js";
 import { errorOf } from "../engine/error.js";
-import { Engine, connect, initSync } from "../generated/bindings.js";
 import { bytesOf, lengthOf, pack } from "../engine/key.js";
+import { instantiate } from "./instance.js";
 
 /** The default size of the key buffer. UTF-8 needs at most three bytes per UTF-16 code unit. */
 const ROOM = 4096;
@@ -14,11 +14,10 @@ const KEPT = 1 << 16;
 const SEEDED = /^(refund|undo|settle|charge|block|usage|reset|restore|ready|check_all)$/;
 
 /** Loads the module. It uses neither the clock nor randomness, which an edge worker lacks during startup. */
-export function useWasm(module: WebAssembly.Module | string): void {
-  const exports = initSync({ module: compiled(module) });
+export function useWasm(module: WasmPart): void {
+  const { exports, engine, slotsAt } = instantiate(compiled(contentOf(module)));
   const { memory, check } = exports;
-  const [engine, encoder] = [new Engine(), new TextEncoder()];
-  const at = connect(engine);
+  const encoder = new TextEncoder();
   let [start, room, bytes] = [0, 0, new Uint8Array()];
   let isSeeded = false;
   /** Whether a call is running. Between calls it is true only if a call was aborted. */
@@ -28,7 +27,7 @@ export function useWasm(module: WebAssembly.Module | string): void {
   function refreshViews(): void {
     const { buffer } = memory;
     bytes = new Uint8Array(buffer, start, room);
-    Object.assign(hot, { slots: new Float64Array(buffer, at, SLOTS), integers: new Int32Array(buffer, at, 2 * SLOTS) });
+    Object.assign(hot, { slots: new Float64Array(buffer, slotsAt, SLOTS), integers: new Int32Array(buffer, slotsAt, 2 * SLOTS) });
   }
 
   /** A call can be aborted by a trap, by a stack overflow, or by the time limit of `node:vm`, which no `catch` sees. */
@@ -97,8 +96,10 @@ export function useWasm(module: WebAssembly.Module | string): void {
   const parts = new Set<unknown>();
   platform.loadPart = (part) => {
     if (parts.has(part)) return;
-    new WebAssembly.Instance(compiled(part), { main: exports as never });
-    parts.add(part);
+    // Each copy of the package has its own function for a part, and the test helpers pass theirs to all copies.
+    const content = contentOf(part);
+    if (!parts.has(content)) new WebAssembly.Instance(compiled(content), { main: exports as never });
+    parts.add(part).add(content);
   };
   reserve(ROOM);
   install(engine, (method, name) => {
@@ -128,6 +129,10 @@ export function useWasm(module: WebAssembly.Module | string): void {
     poll: guard(exports.poll),
     events: guard(exports.events),
   } satisfies Partial<Hot>);
+}
+
+function contentOf(part: WasmPart): WebAssembly.Module | string {
+  return typeof part === "function" ? part() : part;
 }
 
 function compiled(module: WebAssembly.Module | string): WebAssembly.Module {

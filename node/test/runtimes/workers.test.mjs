@@ -72,7 +72,12 @@ for (const [names, files, work] of [
   });
 }
 
-for (const [conditions, files] of [[[], "http ratelimit records stores waiting"], [["ratelimit-memory"], "http ratelimit"]]) {
+for (const [conditions, files] of [
+  [[], "http ratelimit records stores waiting"],
+  // A worker with `nodejs_compat` may be bundled for the platform `node`.
+  [["node"], "http ratelimit records stores waiting"],
+  [["ratelimit-memory"], "http ratelimit"],
+]) {
   test(`for a middleware with the conditions [${conditions}], Wrangler finds only the files ${files}`, async () => {
     // Wrangler uploads each file that esbuild resolves, whether the bundle uses it or not.
     const { metafile } = await build({
