@@ -1,6 +1,6 @@
 // Without the addon, Node.js reads the WebAssembly from a file of its own, which each tool has to find.
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
+import { globSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
@@ -17,7 +17,7 @@ const withEsbuild =
   ({ folder }, outfile) =>
     esbuild({ entryPoints: [join(folder, "main.mjs")], outfile, bundle: true, format, platform: "node" });
 
-for (const [name, file, bundle] of [
+for (const [name, file, bundle, installed = [archives.package]] of [
   ["esbuild as an ES module", "index.mjs", withEsbuild("esm")],
   ["esbuild as CommonJS", "index.cjs", withEsbuild("cjs")],
   [
@@ -25,7 +25,11 @@ for (const [name, file, bundle] of [
     "main.js",
     async ({ folder }) => {
       const options = { context: folder, entry: "./main.mjs", mode: "production", target: "node" };
-      const stats = await promisify(webpack)({ ...options, optimization: { minimize: false } });
+      const stats = await promisify(webpack)({
+        ...options,
+        output: { path: join(folder, "dist") },
+        optimization: { minimize: false },
+      });
       assert.equal(stats.hasErrors(), false, stats.toString());
     },
   ],
@@ -41,10 +45,19 @@ for (const [name, file, bundle] of [
         build: { ssr: "main.mjs" },
       }),
   ],
-  ["ncc", "index.mjs", ({ node }) => node(tool("@vercel/ncc/dist/ncc/cli.js"), "build", "main.mjs", "--no-cache")],
+  [
+    "ncc",
+    "index.mjs",
+    // ncc needs some addon to build. The bundle may still run on another platform.
+    async ({ folder, node }) => {
+      await node(tool("@vercel/ncc/dist/ncc/cli.js"), "build", "main.mjs", "--no-cache");
+      for (const file of globSync(join(folder, "dist/**/*.node"))) rmSync(file);
+    },
+    [archives.package, archives.addon],
+  ],
 ]) {
   test(`a bundle of ${name} contains the WebAssembly`, async () => {
-    const source = await project({ "main.mjs": WITH_PARTS }, [archives.package]);
+    const source = await project({ "main.mjs": WITH_PARTS }, installed);
     const output = join(source.folder, "dist", file);
     await bundle(source, output);
     rmSync(join(source.folder, "node_modules"), { recursive: true });
@@ -56,6 +69,8 @@ for (const [name, file, bundle] of [
 
 test("in Jest, the helpers of one copy of the package load their parts into another only once", async () => {
   const program = `test("two copies", async () => {
+    // The package would find the addon of these tests from Jest's own path.
+    process.argv[1] = __filename;
     const { clearLimits } = require("ratelimit-rs/testing");
     jest.resetModules();
     const limiter = require("ratelimit-rs").shared("sliding 1/day", { name: "api", store: "memory://" });

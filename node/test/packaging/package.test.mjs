@@ -50,7 +50,7 @@ test("no module exports then, which would make a dynamic import take it for a pr
   const files = readdirSync(dist, { recursive: true }).filter((name) => /\.[cm]js$/.test(name));
   const esm = files.filter((name) => name.endsWith(".mjs")).map((name) => join(dist, name));
   // Only parsed, because many of them load only in their own runtime.
-  const options = { entryPoints: esm, outdir: "unused", format: "esm", write: false, metafile: true };
+  const options = { entryPoints: esm, outdir: "unused", format: "esm", write: false, metafile: true, logLevel: "error" };
   const { metafile } = await esbuild(options);
   const exported = Object.values(metafile.outputs).map(({ entryPoint, exports }) => [entryPoint, exports]);
   assert.ok(exported.some(([, names]) => names.includes("andThen")));
