@@ -127,9 +127,17 @@ export function pack(runs: readonly unknown[]): Uint8Array {
       return room.subarray(0, start + written);
     }
   }
-  const pieces = Array.from(runs, (run) => (typeof run === "string" ? encoder.encode(run) : bytes(run)));
+  return packBytes(Array.from(runs, (run) => (typeof run === "string" ? encoder.encode(run) : bytes(run))));
+}
+
+/**
+ * Like `pack`, for arrays that this package has created. It skips their validation, which reads `buffer` and so makes V8
+ * allocate one for each small array.
+ */
+export function packBytes(pieces: readonly Uint8Array[]): Uint8Array {
+  const start = 4 + 4 * pieces.length;
   const room = reserve(start + pieces.reduce((sum, piece) => sum + lengthOf(piece), 0));
-  const lengths = new Uint32Array(room.buffer, 0, 1 + runs.length).fill(runs.length);
+  const lengths = new Uint32Array(room.buffer, 0, 1 + pieces.length).fill(pieces.length);
   let end = start;
   pieces.forEach((piece, index) => {
     lengths[1 + index] = lengthOf(piece);

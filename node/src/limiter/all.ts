@@ -6,7 +6,7 @@ import { countsOf } from "./counts.js";
 import type { Decision } from "../engine/decision.js";
 import { checkOptions, integer, misuse, wrongType, requireOptions } from "../engine/error.js";
 import { type Held, type PackedPart, hold } from "./held-permits.js";
-import { type KeyLike, ownKey, pack, packKey } from "../engine/key.js";
+import { type KeyLike, ownKey, packBytes, packKey } from "../engine/key.js";
 import { Limiter } from "./limiter.js";
 import { type ConsumeOptions, checkWait } from "./options.js";
 import { load } from "../engine/parts.js";
@@ -141,7 +141,8 @@ function readPart(part: Part, index: number) {
 
 function readParts(given: readonly Part[]): CallTarget & { readonly parts: PackedPart[]; start(timeoutMs?: number): void } {
   if (!Array.isArray(given)) wrongType("parts", given, "a list such as [[limiter, key], [other, key, cost]]");
-  const parts = Array.from(given, readPart);
+  // Unlike `map` alone, this visits holes. `Array.from` would take longer than a check.
+  const parts = [...given].map(readPart);
   const all = parts.map(({ counts }) => counts);
   const [timed, ...others] = all.filter(({ clock }) => clock !== undefined);
   if (others.some(({ clock }) => clock !== timed?.clock)) {
@@ -156,9 +157,21 @@ function readParts(given: readonly Part[]): CallTarget & { readonly parts: Packe
     hasQueue: all.some(({ hasQueue }) => hasQueue),
     start(timeoutMs) {
       const nowMs = this.now();
-      const numbers = Float64Array.from(parts.flatMap(({ counts, cost, isList }) => [counts.active, cost, Number(isList)]));
+      const numbers: number[] = [];
+      for (const { counts, cost, isList } of parts) numbers.push(counts.active, cost, Number(isList));
+      const keys = parts.map(({ packed }) => packed);
       load(waitingPart);
-      poll(load(allPart).checkAll(numbers, pack(parts.map(({ packed }) => packed)), nowMs, timeoutMs), nowMs);
+      // Both buffers are shared, so they are filled last: a user's clock may itself call a limiter.
+      poll(load(allPart).checkAll(packNumbers(numbers), packBytes(keys), nowMs, timeoutMs), nowMs);
     },
   };
+}
+
+let lastNumbers: Float64Array | undefined;
+
+/** The result is valid until the next call. For each new array, the addon would make V8 allocate a buffer. */
+function packNumbers(numbers: readonly number[]): Float64Array {
+  if (lastNumbers?.length !== numbers.length) lastNumbers = new Float64Array(numbers.length);
+  lastNumbers.set(numbers);
+  return lastNumbers;
 }

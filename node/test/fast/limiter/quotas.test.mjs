@@ -68,6 +68,29 @@ for (const [name, api] of builds) {
     assert.deepEqual(passed, [1, 2]);
   });
 
+  test(`${name}: a clock or a key's getter that calls checkAll does not disturb the outer call`, () => {
+    const other = new Limiter("sliding 1000/day");
+    const reenter = (result) => (checkAll([[other, "eve", 7], [other, ["eve", "x"], 9]]), result);
+    const clock = () => reenter(0);
+    const [first, second] = [1, 2].map(() => new Limiter("sliding 100/day", { clock }));
+    const key = Object.defineProperty(["team"], 1, { get: () => reenter("bob") });
+    const held = checkAll([[first, "ada", 2], [second, key, 3]]);
+    assert.deepEqual([first.remaining("ada"), second.remaining(["team", "bob"])], [98, 97]);
+    assert.deepEqual([held.settle(second, 5), held.cancel(), second.remaining(["team", "bob"])], [2, -2, 95]);
+  });
+
+  test(`${name}: calls in flight keep their own parts`, async () => {
+    const clock = new ManualClock(0);
+    const limiter = new Limiter("sliding 5/minute", { clock });
+    limiter.check("ada", 5);
+    const waiting = consumeAll([[limiter, "ada", 2], [limiter, "bob", 3]], { timeoutMs: Infinity });
+    const held = checkAll([[limiter, "eve", 4], [limiter, "joe", 1]]);
+    clock.set(60_000);
+    assert.deepEqual((await waiting).decisions.map(({ cost }) => cost), [2, 3]);
+    held.cancel();
+    assert.deepEqual(["ada", "bob"].map((key) => limiter.remaining(key)), [3, 2]);
+  });
+
   test(`${name}: checkAll takes any number of parts, and answers later only with a shared limiter`, async () => {
     const limiter = new Limiter("sliding 1000/day");
     for (const length of [0, 64, 130]) {
