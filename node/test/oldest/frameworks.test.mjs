@@ -6,6 +6,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
 import { NextResponse } from "next/server.js";
+import { testHonoHeaders } from "../support/hono-headers.mjs";
 import { readManual } from "../support/manual.mjs";
 import { testNextCookies } from "../support/next-cookies.mjs";
 import { freePort } from "../support/ports.mjs";
@@ -41,6 +42,7 @@ test("the installed versions are the oldest in package.json and in the manual", 
     assert.equal(manifestOf("ratelimit-rs").peerDependencies[name], `>=${version.split(".")[0]}`);
     assert.match(manual, new RegExp(`${name.replace(/@nestjs.*/, "nest")} ${version}[, ]`, "i"));
   }
+  assert.ok(manual.includes(`@hono/node-server ${manifestOf("@hono/node-server").version} or later`));
 });
 
 test("Express", async (context) => {
@@ -101,6 +103,7 @@ test("Nest", async (context) => {
   await checkLogin(await served(context, (await app.init()).getHttpServer()));
 });
 
+testHonoHeaders((name) => import(name));
 testSecondResponses((name) => import(name));
 testNextCookies(NextResponse);
 

@@ -7,10 +7,13 @@ import { Hono } from "hono";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit as forFetch } from "ratelimit-rs/fetch";
 import { rateLimit } from "ratelimit-rs/hono";
+import { testHonoHeaders } from "../../support/hono-headers.mjs";
 import { until } from "../../support/programs.mjs";
 import { served, statuses } from "../../support/servers.mjs";
 
 const serve = (context, app) => served(context, createAdaptorServer({ fetch: app.fetch }));
+
+testHonoHeaders((name) => import(name));
 
 for (const options of [{}, { standardHeaders: "draft-6" }]) {
   test(`a handler can write to Node's response itself, with ${JSON.stringify(options)}`, async (context) => {
