@@ -2,6 +2,7 @@
 
 import enum
 import json
+from collections import deque
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from decimal import Decimal
@@ -93,6 +94,9 @@ def test_a_model_shows_nothing_that_it_keeps_out_of_its_text(interface: str) -> 
         name: str = "ada"
         password: str = field(default="secret", repr=False)
 
+    class Open(pydantic.BaseModel, extra="allow"):
+        pass
+
     ada = {"name": "ada"}
     for value, shown in [
         (User(), ada),
@@ -100,9 +104,23 @@ def test_a_model_shows_nothing_that_it_keeps_out_of_its_text(interface: str) -> 
         (Named(), "ada"),
         (Wrapper(value={"users": [User(), Login(), 1], "none": []}), {"value": {"users": [ada, ada, 1], "none": []}}),
         (Wrapper(value=Masked()), {}),
+        (Wrapper(value=deque([User()])), {}),
+        (Wrapper(value={"read"}), {"value": ["read"]}),
+        (Open(user=User()), {"user": ada}),
         (pydantic.RootModel[list[User]]([User()]), [ada]),
     ]:
         assert sent(interface, value) == shown
+
+
+def test_another_librarys_model_is_not_sent_as_its_repr(interface: str) -> None:
+    @dataclass
+    class Lookalike:
+        password: str = "secret"
+
+        def model_dump(self) -> dict[str, str]:
+            return {}
+
+    assert sent(interface, Lookalike()) is None
 
 
 def test_an_object_that_would_show_its_fields_is_null(interface: str, caplog: pytest.LogCaptureFixture) -> None:

@@ -7,7 +7,8 @@ No `repr` may reach the client, because it shows the fields that a Pydantic mode
 import dataclasses
 import datetime
 import json
-from collections.abc import Iterable
+from collections import deque
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from types import MappingProxyType
 from typing import Any
@@ -57,7 +58,7 @@ def is_model(value: object) -> bool:
 def overrides(model: object, method: str) -> bool:
     """Returns whether the application has replaced a method of a Pydantic model."""
     owner = next(base for base in model.__class__.__mro__ if method in vars(base))
-    return owner.__module__.partition(".")[0] != "pydantic"
+    return owner.__module__.partition(".")[0] not in ("pydantic", "builtins")
 
 
 def hidden_fields(model: Any) -> Any:
@@ -67,10 +68,10 @@ def hidden_fields(model: Any) -> Any:
         return hidden_parts(model.root)
     shown = dict(model.__repr_args__())
     if hasattr(kind, "model_dump"):
-        return hidden_among([*kind.model_fields, *kind.model_computed_fields], shown)
+        return hidden_among([*kind.model_fields, *kind.model_computed_fields, *(model.model_extra or ())], shown)
     # In Pydantic 1, an entry in the argument replaces the field's own `exclude=True`.
     excluded = {name: True for name, field in kind.__fields__.items() if field.field_info.exclude in (True, ...)}
-    return hidden_among(kind.__fields__, shown) | excluded
+    return hidden_among(vars(model), shown) | excluded
 
 
 def hidden_parts(value: Any) -> Any:
@@ -83,10 +84,13 @@ def hidden_parts(value: Any) -> Any:
         return hidden_among([field.name for field in fields], shown)
     if isinstance(value, (list, tuple)):
         value = dict(enumerate(value))
-    return hidden_among(value, value) if isinstance(value, dict) else {}
+    if isinstance(value, Mapping):
+        return hidden_among(value, value)
+    # `exclude` cannot name an item of these.
+    return isinstance(value, (set, frozenset, deque)) and any(map(hidden_parts, value))
 
 
-def hidden_among(names: Iterable[Any], shown: dict[Any, Any]) -> dict[Any, Any]:
+def hidden_among(names: Iterable[Any], shown: Mapping[Any, Any]) -> dict[Any, Any]:
     hidden = {name: hidden_parts(shown[name]) if name in shown else True for name in names}
     return {name: parts for name, parts in hidden.items() if parts}
 
