@@ -63,7 +63,7 @@ const ignored = () => [
   [new Limiter(TWO), { maxIdentities: 5 }, LIMITED, /^ignored_option: maxIdentities/],
   [new Limiter(TWO), { store: redis.url }, LIMITED, /^ignored_option: store/],
   [TWO, { name: "a", names: ["b"] }, LIMITED, /^ignored_option: name/],
-  [TWO, { keyGenerator: counter(), ipv6Subnet: 48 }, LIMITED, /keyGenerator/, /ipv6Subnet/],
+  [TWO, { key: undefined, keyGenerator: key, ipv6Subnet: 48 }, LIMITED, /ipv6Subnet/],
   [TWO, { skipSuccessfulRequests: true, refundIf: [] }, LIMITED, /skipSuccessfulRequests/],
   [TWO, { skipSuccessfulRequests: "true" }, LIMITED, /it is "true"/],
   [TWO, { skipSuccessfulRequests: true, skipFailedRequests: true }, UNLIMITED, /no request counts/],
