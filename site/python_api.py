@@ -49,9 +49,10 @@ class PublicApi(griffe.Extension):
 
     def on_package(self, *, pkg: griffe.Module, **_: Any) -> None:
         # Griffe sees variables here: a callable object, and another name for a class.
-        keys, call = pkg["web._request.keys"], pkg["web._request.keys.ByIp.__call__"].overloads[-1]
+        module = pkg["web._request.address"]
+        call = module["ByIp.__call__"].overloads[-1]
         parameters = griffe.Parameters(*(each for each in call.parameters if each.name != "self"))
-        keys.set_member("by_ip", griffe.Function("by_ip", parameters=parameters, docstring=keys["by_ip"].docstring))
+        module.set_member("by_ip", griffe.Function("by_ip", parameters=parameters, docstring=module["by_ip"].docstring))
         pkg.set_member("limits", griffe.Alias("limits", pkg["decorators.RateLimitDecorator"], parent=pkg))
 
 

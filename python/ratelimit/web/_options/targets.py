@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ..._right_call import NotAFunction, is_function
 from ..._store import is_async
 from .._base.function import accepts, signature_of
-from .._request.keys import KeySource
+from .._request.source import KeySource
 
 
 class Kind(NamedTuple):
