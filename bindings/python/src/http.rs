@@ -171,7 +171,7 @@ pub(crate) fn key_of_header<'py>(py: Python<'py>, lines: Vec<Bound<'py, PyBytes>
     header_key(&borrowed(&lines)).map(|key| PyBytes::new(py, &key))
 }
 
-/// Returns the bytes whose SHA-256 is the key for a credential header's values, or None if they are missing or blank.
+/// Returns the bytes whose SHA-256 is a credential header's key, or None if its values are missing or blank.
 ///
 /// The caller hashes them, because OpenSSL is twice as fast as core on a CPU without SHA instructions.
 #[pyfunction]
