@@ -1,20 +1,15 @@
 """The base class of all key sources."""
 
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from . import Request
-
-if TYPE_CHECKING:
-    from .address import Proxies
 
 
 class KeySource(ABC):
     """Derives the key of a request. Get one from `by_ip`, `by_header` or `by`."""
 
     _is_key_source = True
-    proxies: "Proxies" = None
-    """What this source declares."""
     is_async = False
     """Whether an application callback involved is async."""
     is_awaited = False
