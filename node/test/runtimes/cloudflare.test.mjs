@@ -167,7 +167,7 @@ for (const [store, cause, more] of [["WithoutSql", /SQL/], ["Other", /not one of
 
 test("a middleware warns if its binding is missing", async () => {
   await worker.json("/unbound");
-  assert.match((await worker.json("/warnings")).join("\n"), /store is undefined.*binding/);
+  assert.match((await worker.json("/warnings")).join("\n"), /store is undefined.*Bind the class/);
 });
 
 test("an overloaded object does not turn the limit off", async () => {
