@@ -22,6 +22,34 @@ ROOT = Path(__file__).resolve().parents[2]
 CRATES = {"ratelimit-any": ROOT / "stores/any", "ratelimit-tower": ROOT / "bindings/tower"}
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "rust-projects"
 
+# Opening needs no server.
+PLAIN_URLS = [
+    "redis://127.0.0.1:1",
+    "postgres://app@127.0.0.1:1/app?sslmode=disable",
+    "postgres://app@%2Fno-such-directory/app",
+]
+TLS_URLS = [
+    "rediss://127.0.0.1:1",
+    # The default, sslmode=prefer, would go on in plaintext after a handshake that failed.
+    "postgres://app@127.0.0.1:1/app",
+    "postgres://app@127.0.0.1:1/app?sslmode=require",
+    f"cluster://127.0.0.1:1?listen=127.0.0.1:0&secret={'0123456789abcdef' * 4}",
+]
+EMPTY_PROGRAM = "fn main() {}"
+OPEN_STORES = """
+    for url in std::env::args().skip(1) {
+        match ratelimit_any::Options::new().address(&url).name("calls").open_str("5/second") {
+            Ok(_) => println!("opened"),
+            Err(error) => println!("{error}"),
+        }
+    }
+"""
+
+
+def ending_with(statements: str, program: str = EMPTY_PROGRAM) -> str:
+    """Returns the program with more statements at the end of `main`."""
+    return program.rstrip().removesuffix("}") + statements + "}"
+
 
 def examples(crate: Path) -> list[str]:
     """Returns the code blocks of a crate's README and doc comments, with their fences."""
@@ -49,7 +77,7 @@ class Projects(unittest.TestCase):
             debug = false
             """
         (self.project / "Cargo.toml").write_text(textwrap.dedent(manifest))
-        (self.project / "src/main.rs").write_text("fn main() {}")
+        (self.project / "src/main.rs").write_text(EMPTY_PROGRAM)
         # Shared dependencies keep the versions that the workspace is tested with.
         shutil.copy(ROOT / "Cargo.lock", self.project)
 
@@ -68,6 +96,13 @@ class Projects(unittest.TestCase):
         self.cargo("build")
         return TARGET / "debug/application"
 
+    def open_stores(self, program: str = EMPTY_PROGRAM) -> dict[str, str]:
+        """Returns "opened" or the error for each URL, after the program's own statements."""
+        urls = PLAIN_URLS + TLS_URLS
+        command = [self.build(ending_with(OPEN_STORES, program)), *urls]
+        lines = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
+        return dict(zip(urls, lines, strict=True))
+
     def run_examples_of(self, name: str) -> None:
         self.add(manual.page(CRATES[name] / "README.md").blocks("sh")[0])
         found = examples(CRATES[name])
@@ -83,15 +118,28 @@ class Projects(unittest.TestCase):
         self.add("cargo add axum --no-default-features")
         self.run_examples_of("ratelimit-tower")
 
-    def test_own_rustls_panics_only_with_a_network_store_and_without_install_default(self) -> None:
+    def test_own_rustls_panics_only_with_tls_ring_and_without_install_default(self) -> None:
         section = manual.page("docs/languages/rust.md").section("If your program uses rustls")
-        program, panic = section.blocks("rust,ignore")[0], section.blocks("text")[0]
-        unprepared = re.sub(r".*install_default.*", "", program)
-        self.add("cargo add rustls@0.23\ncargo add ratelimit-any --no-default-features --features folder")
-        subprocess.run([self.build(unprepared)], check=True)
-        self.add("cargo add ratelimit-any --features redis")
-        self.assertIn(panic, subprocess.run([self.build(unprepared)], capture_output=True, text=True).stderr)
-        subprocess.run([self.build(program)], check=True)
+        prepared, panic = section.blocks("rust,ignore")[0], section.blocks("text")[0]
+        own_setup = "let _ = rustls::ClientConfig::builder();"
+        self.add("cargo add rustls@0.23\ncargo add ratelimit-any --features postgres")
+        subprocess.run([self.build(ending_with(own_setup))], check=True)
+        self.assertEqual(self.open_stores(prepared), dict.fromkeys(PLAIN_URLS + TLS_URLS, "opened"))
+        self.add("cargo add ratelimit-any --features tls-ring")
+        self.assertIn(
+            panic, subprocess.run([self.build(ending_with(own_setup))], capture_output=True, text=True).stderr
+        )
+        subprocess.run([self.build(ending_with(own_setup, prepared))], check=True)
+
+    def test_a_store_with_tls_opens_only_with_a_provider(self) -> None:
+        self.add("cargo add ratelimit-any --features postgres")
+        outcomes = self.open_stores()
+        for url in PLAIN_URLS:
+            self.assertEqual(outcomes[url], "opened", url)
+        for url in TLS_URLS:
+            self.assertIn('enable the feature "tls-ring"', outcomes[url], url)
+        self.add("cargo add ratelimit-any --features tls-ring")
+        self.assertEqual(self.open_stores(), dict.fromkeys(PLAIN_URLS + TLS_URLS, "opened"))
 
     def test_actix_web_denies_the_sixth_request(self) -> None:
         example = (ROOT / "examples/migrating/actix.rs").read_text()

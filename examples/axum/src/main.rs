@@ -17,7 +17,7 @@ use tokio::net::TcpListener;
 use tower_http::cors::{Any, CorsLayer};
 
 fn app() -> Result<Router, Box<dyn Error>> {
-    // To share the limits between processes, use a URL such as redis://cache:6379.
+    // To share the limits between processes, use a URL such as redis://cache:6379. TLS needs the feature `tls-ring`.
     let named = |name| Options::new().name(name).address("memory://");
     // Behind a proxy or load balancer, add your platform's setting from docs/guides/proxies.md.
     let by_ip = KeyFrom::ip(&ClientOptions::default())?;

@@ -9,6 +9,8 @@
 //!
 //! The first address is for HTTP, the second is this process's cluster address, and the rest are its peers. Without
 //! arguments, the program starts three processes and does a rolling restart under load: see `restart.rs`.
+//!
+//! A cluster with a secret uses TLS, so `ratelimit-any` needs the features `cluster` and `tls-ring`.
 
 mod restart;
 
