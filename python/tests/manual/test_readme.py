@@ -38,17 +38,33 @@ def test_pip_finds_the_package_where_the_readme_and_the_quick_start_say():
     assert '\nname = "ratelimit-rs"\n' in (manual.ROOT / "python/pyproject.toml").read_text("utf-8")
     # A page may install from the registry, from git or from a checkout.
     packages = {*in_readme, *in_quick_start, *in_install_page}
-    assert packages <= {"ratelimit-rs", '"git+URL#subdirectory=python"', "CHECKOUT/python"}
+    assert packages <= {"ratelimit-rs", '"git+URL#subdirectory=python"', '"$CHECKOUT/python"'}
 
 
 def test_npm_finds_the_package_where_the_readme_and_the_quick_start_say():
     install, quick_start = manual.page("README.md").section("Install"), manual.page("docs/quickstart/javascript.md")
-    command = install.inlines("npm install ")[0]
-    assert f"{command} express" in quick_start.section("Install").block("sh").splitlines()
-    assert command in manual.page("docs/install.md").section("JavaScript").inlines("npm install ")
-    # From git, npm installs the package in the repository's root.
-    name = json.loads((manual.ROOT / "package.json").read_text("utf-8"))["name"]
-    assert command in (f"npm install {name}", "npm install git+URL")
+    build, command = install.inline('make -C "$CHECKOUT" npm').split(" && ")
+    assert quick_start.section("Install").block("sh").splitlines()[-2:] == [build, f"{command} express"]
+    on_install_page = manual.page("docs/install.md").section("JavaScript")
+    assert build in on_install_page.inlines("make ")
+    assert command in on_install_page.inlines("npm install ")
+
+
+def test_the_readme_has_no_url_to_fill_in():
+    assert not re.search(r"git\+URL|--git URL", manual.page("README.md").text)
+
+
+def test_the_comparison_names_the_versions_that_are_tested():
+    tested = {}
+    for name in ("python/requirements-all.txt", "benches/requirements.txt"):
+        tested |= re.findall(r"(?m)^([\w-]+)==(\S+)", (manual.ROOT / name).read_text("utf-8"))
+    for directory in ("benches/javascript", "node/test/runtimes", "tests/peers/javascript"):
+        package = json.loads((manual.ROOT / directory / "package.json").read_text("utf-8"))
+        tested |= package.get("dependencies", {}) | package.get("devDependencies", {})
+    named = re.findall(r"`?([@\w/-]+)`? (\d+\.\d+\.\d+)", manual.page("docs/comparison.md").text.lower())
+    compared = {name: version for name, version in named if name in tested}
+    assert len(compared) >= 12
+    assert compared == {name: tested[name] for name in compared}
 
 
 @pytest.mark.skipif(os.name != "posix" or not shutil.which("make"), reason="NOT RUN: needs make and a POSIX shell")
@@ -58,10 +74,8 @@ def test_npm_finds_the_archive_where_the_pages_say():
         ["make", "npm", "--dry-run"], cwd=manual.ROOT, env={"PATH": os.environ["PATH"]}, text=True
     )
     directory = re.search(r'main\.mjs archive "(.*)"', plan)[1]
-    found = [(page, path) for page in manual.pages() for path in re.findall(r"CHECKOUT/([^\s`]+\.tgz)", page.text)]
-    # An install from git compiles each time, so the install page offers the archive until the package is on npm.
-    if "npm install git+URL" in manual.page("README.md").text:
-        assert "docs/install.md" in {page.name for page, _ in found}
+    found = [(page, path) for page in manual.pages() for path in re.findall(r"CHECKOUT\"?/([^\s`]+\.tgz)", page.text)]
+    assert "README.md" in {page.name for page, _ in found}
     for page, path in found:
-        assert re.search(r"\bmake npm\b", page.text), page.name
+        assert re.search(r'\bmake (-C "\$CHECKOUT" )?npm\b', page.text), page.name
         assert manual.ROOT / path == manual.ROOT / directory / "*.tgz", page.name
