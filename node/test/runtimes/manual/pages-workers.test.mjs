@@ -22,7 +22,8 @@ const OBJECTS = { durableObjects: { LIMITS: { className: "RateLimitStore", useSQ
 const REDIS = { bindings: { REDIS_URL: front.options.url, REDIS_TOKEN: front.options.token } };
 
 const pages = pagesOf("worker");
-const programs = pages.flatMap((page) => page.blocks());
+// cloudflare-vite.test.mjs runs the `ts` block, which is a configuration.
+const programs = pages.flatMap((page) => page.blocks(["js"]));
 
 async function allowsFive(context, program, settings) {
   const worker = await startWorker(context, addLongDeadlines(program), settings);
