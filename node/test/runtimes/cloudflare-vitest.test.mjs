@@ -3,10 +3,14 @@ import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { readManual } from "../support/manual.mjs";
 import { archives, project } from "../support/project.mjs";
 
 // Miniflare would otherwise download the values of `request.cf`.
 Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: "false", WRANGLER_SEND_METRICS: "false" });
+
+const GUIDE = readManual("docs/guides/tests.md", "Jest and Vitest");
+const [RESET, CLEAR] = [GUIDE.inline("await reset"), `await ${GUIDE.inline("clearLimits(")}`];
 
 const FILES = {
   "vitest.config.mjs": `import { cloudflareTest } from "@cloudflare/vitest-plugin";
@@ -28,8 +32,11 @@ const FILES = {
     const limited = rateLimit("sliding 1/day", options);
     export default { fetch: limited(() => new Response()) };`,
 
-  "worker.test.mjs": `import { SELF } from "cloudflare:test";
+  "worker.test.mjs": `import { SELF, reset } from "cloudflare:test";
+    import { env } from "cloudflare:workers";
     import { expect, test, vi } from "vitest";
+    import { shared } from "ratelimit-rs";
+    import { rateLimit } from "ratelimit-rs/fetch";
     import { clearLimits, disableLimits } from "ratelimit-rs/testing";
 
     test("the worker limits, and clearLimits reaches it", async () => {
@@ -37,6 +44,20 @@ const FILES = {
       expect([await status(), await status()]).toEqual([200, 429]);
       await clearLimits();
       expect(await status()).toBe(200);
+    });
+
+    test.for([
+      ["reset", async () => { ${RESET}; }, [false, false]],
+      ["clearLimits", async () => { ${CLEAR}; }, [true, false]],
+      ["both", async () => { ${RESET}; ${CLEAR}; }, [true, true]],
+    ])("only both of the guide's calls reset every limit: %s", async ([name, between, expected]) => {
+      const options = { store: env.LIMITS, deadlineMs: 60_000, refusalMemoryMs: 60_000 };
+      const handler = rateLimit("sliding 1/day", { ...options, name, key: () => "ada" })(() => new Response());
+      const direct = shared("sliding 1/day", { ...options, name: name + "-direct" });
+      const allows = async () => [(await handler(new Request("http://site/"))).ok, (await direct.check("ada")).allowed];
+      expect([await allows(), await allows()]).toEqual([[true, true], [false, false]]);
+      await between();
+      expect(await allows()).toEqual(expected);
     });
 
     test("the helpers reach a reloaded middleware", async () => {
@@ -58,5 +79,5 @@ test("a worker's own tests run in @cloudflare/vitest-plugin", async () => {
   const tools = join(import.meta.dirname, "node_modules");
   for (const name of ["@cloudflare", "vitest"]) symlinkSync(join(tools, name), join(folder, "node_modules", name));
   const { stdout } = await node(join(tools, "vitest/vitest.mjs"), "run", "--no-color");
-  assert.match(stdout, /Tests +2 passed/);
+  assert.match(stdout, /Tests +5 passed/);
 });
