@@ -52,6 +52,18 @@ def test_slowapi(fence: str) -> None:
     assert [passed(app, url, times=101) for url in ("/", "/a", "/b")] == [5, 100, 100]
 
 
+@pytest.mark.parametrize(("is_on_both", "allowed"), [(False, 10), (True, 5)])
+def test_after_slowapi_a_mounted_application_needs_no_middleware(is_on_both: bool, allowed: int) -> None:
+    page = run("Coming from slowapi")
+    default = page["limits"].limit("sliding 10/day", name=uuid.uuid4().hex)
+    parent, mounted = fastapi.FastAPI(), fastapi.FastAPI()
+    mounted.get("/items")(lambda: "")
+    parent.mount("/v1", mounted)
+    for app in (parent, mounted) if is_on_both else (parent,):
+        app.add_middleware(page["RateLimitMiddleware"], limit=default)
+    assert passed(parent, "/v1/items", times=11) == allowed
+
+
 @pytest.mark.parametrize(("options", "checked"), [({}, 30), ({"roll_back": False}, 20)])
 def test_after_slowapi_only_a_limit_without_rollback_counts_guesses(options: dict[str, bool], checked: int) -> None:
     page = run("Coming from slowapi")
