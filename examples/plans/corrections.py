@@ -1,12 +1,22 @@
 """A ledger to bill from, credits, and reconciliation for the monthly quota of docs/guides/plans.md.
 
-A correction changes the customer's limit for one month, and never writes to the store. `charge` would also use up the
-quota's limit per minute, and `reset` would lift a block.
+Copy this file beside the guide's program, and add `import corrections`. Then:
 
-Months are calendar months in UTC, as in "1000/month". For a quota with a billing day, adapt `this_month` and `PLAN`.
+1. Record the work on every route that has the quota. Declare `api` as `def api(request: Request) -> str:`, because
+   SQLite would block an async handler, and call `corrections.record(request.state.user, 1)` before it returns.
+2. For January's invoice, read `corrections.recorded("acme", "2027-01")`.
+3. End `authenticate` with `state.per_month = corrections.apply(state.user, state.per_month)`.
+4. To grant 5,000 extra calls, have a script call `corrections.credit("acme", 5000, "ticket 7")`.
+5. Call `corrections.reconcile(quota, "acme")` for each customer, hourly and after an outage. It moves their limit by
+   the difference between counter and ledger, so unrecorded calls become free.
+
+A correction changes the customer's limit for one month, also in the usage endpoint. It leaves the counter and the
+invoice alone, so it is safe to repeat.
+
+Months are calendar months in UTC, as in "1000/month". For a quota with a billing day, `this_month` must return the
+customer's billing period instead.
 """
 
-import re
 import sqlite3
 from collections.abc import Generator
 from contextlib import closing, contextmanager
@@ -30,7 +40,6 @@ RECORDED = "SELECT total(permits) FROM ledger WHERE customer = ? AND month = ?"
 CORRECT = "INSERT OR REPLACE INTO corrections VALUES (?, ?, ?, ?)"
 CORRECTED = "SELECT total(permits) FROM corrections WHERE customer = ? AND month = ?"
 
-PLAN = re.compile(r"(?P<other_policies>.*; *)?(?P<monthly>\d+)/month")
 MAX_LIMIT = 2**32 - 1
 
 
@@ -58,15 +67,11 @@ def recorded(customer: str, month: str) -> int:
         return int(db.execute(RECORDED, (customer, month)).fetchone()[0])
 
 
-def apply(customer: str, limits: str) -> str:
-    """Returns a plan's policy string with this month's corrections added to its monthly limit."""
-    plan = PLAN.fullmatch(limits)
-    if plan is None:
-        raise ValueError(f"a plan must end in a policy such as 1000/month, got {limits!r}")
+def apply(customer: str, per_month: int) -> int:
+    """Returns a plan's monthly limit with this month's corrections added."""
     with database() as db:
         correction = int(db.execute(CORRECTED, (customer, this_month())).fetchone()[0])
-    monthly = min(max(int(plan["monthly"]) + correction, 0), MAX_LIMIT)
-    return f"{plan['other_policies'] or ''}{monthly}/month"
+    return min(max(per_month + correction, 0), MAX_LIMIT)
 
 
 def credit(customer: str, permits: int, reason: str) -> None:
@@ -84,6 +89,6 @@ def reconcile(quota: SharedLimiter, customer: str) -> None:
     month = this_month()
     # The ledger is read first, so that a call between the two reads errs in the customer's favor.
     billed = recorded(customer, month)
-    counted = quota.usage(customer)[-1].used  # Raises ConnectionError if the store is down.
+    counted = quota.usage(customer)[-1].used  # Raises ConnectionError if the store is down, and nothing changes.
     with database() as db:
         db.execute(CORRECT, (customer, month, "reconciliation", counted - billed))

@@ -4,13 +4,11 @@ A calendar window has one fixed UTC offset, so this puts the local date into the
 with a full quota: a customer in Europe/Berlin gets ten exports, and ten more at midnight in Berlin.
 
 Take the time zone from the customer's account. A client that can choose it per request can also choose another date.
-
-A decision's `retry_after_ms` describes the window below, not the next midnight. Compute the wait that you show to
-customers yourself.
 """
 
+import math
 import os
-from datetime import datetime
+from datetime import datetime, time, timedelta
 from zoneinfo import ZoneInfo
 
 import ratelimit
@@ -20,6 +18,17 @@ import ratelimit
 exports = ratelimit.shared("sliding 10/25h by hour", name="exports", store=os.environ["REDIS_URL"])
 
 
-def may_export(customer: str, time_zone: str) -> bool:
-    today = datetime.now(ZoneInfo(time_zone)).date().isoformat()
-    return exports.check((customer, today)).allowed
+def check_export(customer: str, time_zone: str) -> ratelimit.Decision:
+    """Takes a permit for one export. A denial's `retry_after_ms` ends at the customer's midnight."""
+    now = datetime.now(ZoneInfo(time_zone))
+    midnight = datetime.combine(now.date() + timedelta(days=1), time(), now.tzinfo)
+    # Subtracting the datetimes themselves would ignore a change of the clocks.
+    left_ms = math.ceil((midnight.timestamp() - now.timestamp()) * 1000)
+
+    decision = exports.check((customer, now.date().isoformat()))
+    # The limiter knows only its window, but the key ends at midnight. A shorter wait, as in an outage, stays.
+    fields = decision.to_dict()
+    fields["reset_after_ms"] = min(decision.reset_after_ms, left_ms)
+    if decision.retry_after_ms is not None:
+        fields["retry_after_ms"] = min(decision.retry_after_ms, left_ms)
+    return ratelimit.Decision(**fields)

@@ -1,10 +1,23 @@
 // The daily quota of local_midnight.py, whose comments explain it.
-import { shared } from "ratelimit-rs";
+/// <reference lib="esnext.temporal" />
+import { type Decision, shared } from "ratelimit-rs";
 
 const exportQuota = shared("sliding 10/25h by hour", { name: "exports", store: "redis://127.0.0.1:6379" });
 
-/** Take the time zone from the customer's account. A client that can choose it can also choose another date. */
-export async function mayExport(customer: string, timeZone: string): Promise<boolean> {
-  const today = new Date().toLocaleDateString("sv-SE", { timeZone }); // 2027-10-31
-  return (await exportQuota.check([customer, today])).allowed;
+/**
+ * Takes a permit for one export. A denial's `retryAfterMs` ends at the customer's midnight.
+ *
+ * Take the time zone from the customer's account. A client that can choose it can also choose another date.
+ */
+export async function checkExport(customer: string, timeZone: string): Promise<Decision> {
+  const nowMs = Date.now();
+  const today = Temporal.Instant.fromEpochMilliseconds(nowMs).toZonedDateTimeISO(timeZone).toPlainDate();
+  const leftMs = today.add({ days: 1 }).toZonedDateTime(timeZone).epochMilliseconds - nowMs;
+
+  const decision = await exportQuota.check([customer, today.toString()]);
+  return {
+    ...decision,
+    resetAfterMs: Math.min(decision.resetAfterMs, leftMs),
+    retryAfterMs: decision.retryAfterMs === null ? null : Math.min(decision.retryAfterMs, leftMs),
+  };
 }

@@ -17,13 +17,14 @@ from flask import Flask, abort, g, request
 import ratelimit
 from ratelimit.web import RateLimit
 
-NAMES = ["minute", "month"]
 CUSTOMER = "SELECT id, plan, per_minute, per_month FROM customers JOIN plans ON plan = name WHERE api_key = ?"
 
-# The policy string is part of the storage key: changing it resets the counters. Plans replace only its limits.
-api = ratelimit.shared("60/minute; 1000/month", name="api", store=os.environ["LIMITS"])
+# Editing a policy string here resets its counters. So the numbers come from views, and each limit has its own limiter.
+rate = ratelimit.shared("60/minute", name="rate", store=os.environ["LIMITS"])
+quota = ratelimit.shared("1000/month", name="quota", store=os.environ["LIMITS"])
 # Keyed by customer, so that a new API key does not reset the quota.
-metered = RateLimit(lambda: g.limiter, key=lambda: g.customer, names=NAMES)
+by_rate = RateLimit(lambda: g.rate, key=lambda: g.customer)
+by_quota = RateLimit(lambda: g.quota, key=lambda: g.customer)
 app = Flask(__name__)
 
 
@@ -32,11 +33,13 @@ def authenticate() -> None:
     with closing(sqlite3.connect(os.environ["DATABASE"])) as database:
         row = database.execute(CUSTOMER, [request.headers.get("x-api-key")]).fetchone()
     g.customer, g.plan, per_minute, per_month = row or abort(401)
-    g.limiter = api.with_limits(f"{per_minute}/minute; {per_month}/month")
+    g.rate = rate.with_limits(f"{per_minute}/minute")
+    g.quota = quota.with_limits(f"{per_month}/month")
 
 
 @app.get("/items")
-@metered.flask
+@by_rate.flask
+@by_quota.flask  # Last, so that a request that the rate denies uses no quota.
 def items() -> list[str]:
     return ["apple", "pear"]
 
@@ -45,11 +48,7 @@ def items() -> list[str]:
 def usage() -> dict[str, object]:
     """Takes no permits, so it still works when the quota is used up."""
     try:
-        policies = g.limiter.usage(g.customer)
+        [month] = g.quota.usage(g.customer)
     except ConnectionError:
         abort(503)
-    counts = {
-        name: {"limit": item.limit, "used": item.used, "remaining": item.remaining, "reset_after": item.reset_after}
-        for name, item in zip(NAMES, policies, strict=True)
-    }
-    return {"plan": g.plan, **counts}
+    return {"plan": g.plan, "limit": month.limit, "used": month.used, "reset_after": month.reset_after}

@@ -11,14 +11,19 @@ use ratelimit_tower::{KeyFrom, RateLimitLayer, SharedLimited, TermsOptions};
 #[derive(Clone)]
 struct Customer {
     id: String,
-    limits: String,
+    per_minute: u32,
+    per_month: u32,
 }
 
-/// Returns the API. Open `quota` with the windows that all plans have, as in `60/minute; 1000/month`.
-pub(crate) fn api(quota: Handle) -> Result<Router, OpenError> {
+/// Returns the API. Open `rate` with `60/minute` and `quota` with `1000/month`, each under its own name.
+///
+/// Editing those strings resets the counters, so change a plan's numbers instead. A new limit gets its own handle.
+pub(crate) fn api(rate: Handle, quota: Handle) -> Result<Router, OpenError> {
+    let by_rate = by_customer(rate, |customer| format!("{}/minute", customer.per_minute))?;
+    let by_quota = by_customer(quota, |customer| format!("{}/month", customer.per_month))?;
     let routes = Router::new().route("/api", get(|| async { "hello" }));
-    // The last layer runs first.
-    Ok(routes.layer(by_customer(quota)?).layer(map_request(authenticate)))
+    // The last layer runs first, so a request that the rate denies uses no quota.
+    Ok(routes.layer(by_quota).layer(by_rate).layer(map_request(authenticate)))
 }
 
 /// This is a layer, because an extractor of the handler would run after the limit.
@@ -32,19 +37,19 @@ async fn authenticate(mut request: Request) -> Result<Request, StatusCode> {
 /// Stands in for your database.
 fn find_customer(api_key: &[u8]) -> Option<Customer> {
     match api_key {
-        b"key-of-acme" => Some(Customer { id: "acme".into(), limits: "600/minute; 100000/month".into() }),
+        b"key-of-acme" => Some(Customer { id: "acme".into(), per_minute: 600, per_month: 100_000 }),
         _ => None,
     }
 }
 
-/// A request gets a 500 if its plan is invalid, or if no authentication has run before this layer.
-fn by_customer(quota: Handle) -> Result<RateLimitLayer, OpenError> {
-    let quota = SharedLimited::from_handle(quota, &TermsOptions::default())?;
+/// Checks each customer through a view of `limiter`. A request gets a 500 if no authentication has run before.
+fn by_customer(limiter: Handle, policy_of: fn(&Customer) -> String) -> Result<RateLimitLayer, OpenError> {
+    let limiter = SharedLimited::from_handle(limiter, &TermsOptions::default())?;
     let key = KeyFrom::request(|parts| Some(parts.extensions.get::<Customer>()?.id.clone()));
     Ok(RateLimitLayer::try_choose_shared(
         move |parts| {
             let customer = parts.extensions.get::<Customer>().ok_or("no customer")?;
-            Ok(Some(quota.with_limits(&customer.limits)?))
+            Ok(Some(limiter.with_limits(&policy_of(customer))?))
         },
         key,
     ))

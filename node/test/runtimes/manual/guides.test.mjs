@@ -14,7 +14,6 @@ import { startApi } from "../../support/paced-api.mjs";
 import { startRedis } from "../../support/redis.mjs";
 import { addLongDeadlines } from "../../support/time.mjs";
 
-const HOUR_MS = 3_600_000;
 const REDIS = "redis://127.0.0.1:6379";
 
 const folder = join(import.meta.dirname, "../node_modules/.guides");
@@ -52,23 +51,6 @@ async function allowed(count, call) {
     if (await call()) total += 1;
   }
   return total;
-}
-
-for (const [timeZone, midnight, hours] of [
-  ["Europe/Berlin", "2027-10-30T22:00Z", 25],
-  ["Europe/Berlin", "2027-03-27T23:00Z", 23],
-  ["Australia/Adelaide", "2027-04-03T13:30Z", 25],
-]) {
-  test(`a daily quota lasts for a day of ${hours} hours in ${timeZone}`, async (context) => {
-    const mayExport = await loadPlansExample("local_midnight", "mayExport");
-    const exports = () => allowed(11, () => mayExport("ada", timeZone));
-    freezeTime(context, midnight);
-    assert.equal(await exports(), 10);
-    context.mock.timers.tick(hours * HOUR_MS - 1000);
-    assert.equal(await exports(), 0);
-    context.mock.timers.tick(1000);
-    assert.equal(await exports(), 10);
-  });
 }
 
 test("the bucket of a tenant follows its setting", async (context) => {

@@ -46,10 +46,9 @@ for (const [mode, status, remaining] of [
   });
 
   test(`the usage endpoint shows no numbers in an outage, under ${mode}`, async (context) => {
-    const policy = "60/minute;1000/month";
     const endpoint = readManual("docs/guides/plans.md", "A usage endpoint").block();
-    const program = `${SHARED}const quota = ${limiter(mode, policy)};\n${endpoint}`;
-    assert.equal((await (await serve(context, program)).ask(`/usage?id=ada&limits=${policy}`)).status, 503);
+    const program = `${SHARED}const quota = ${limiter(mode, "1000/month")};\n${endpoint}`;
+    assert.equal((await (await serve(context, program)).ask("/usage?id=ada&perMonth=1000")).status, 503);
   });
 }
 

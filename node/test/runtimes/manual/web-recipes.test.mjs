@@ -135,11 +135,12 @@ const FRAMEWORKS = {
 };
 
 const PLANS = {
-  "A limit for each customer": onApp(async (app) => {
-    for (const [limit, count] of [[3, 3], [2, 0], [5, 2]]) await limits(app, `/api?id=ada&limits=60/minute;${limit}/month`, count);
-    const { used, limit } = await (await fetch(`http://127.0.0.1:${app.port}/usage?id=ada&limits=60/minute;9/month`)).json();
+  async "A limit for each customer"(context, code) {
+    const app = await serve(context, code.replace("}/minute", "}/366d"));
+    for (const [limit, count] of [[3, 3], [2, 0], [5, 2]]) await limits(app, `/api?id=ada&perMinute=60&perMonth=${limit}`, count);
+    const { used, limit } = await (await fetch(`http://127.0.0.1:${app.port}/usage?id=ada&perMonth=9`)).json();
     assert.deepEqual([used, limit], [5, 9]);
-  }),
+  },
   async "Plans with separate counters"(context, code) {
     const app = await serve(context, code.replace("1000/", "30/"));
     for (const [plan, count] of Object.entries({ free: 10, unknown: 10, trial: 20, paid: 30 })) {

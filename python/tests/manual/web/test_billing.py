@@ -1,4 +1,4 @@
-"""The plans guide's steps for billing, applied to its program as a reader does, with examples/plans/corrections.py."""
+"""The steps at the top of examples/plans/corrections.py, applied to the plans guide's program as a reader does."""
 
 import asyncio
 import json
@@ -15,13 +15,13 @@ from typing import Any
 import manual
 import pytest
 from conftest import PATIENCE_S, Redis
-from fastapi import Depends
 from fastapi.testclient import TestClient
 
 from ratelimit.testing import ManualClock, use_clock
 
 PAGE = manual.page("docs/guides/plans.md")
 BILLING = PAGE.section("Bill your customers")
+STEPS = manual.page("examples/plans/corrections.py")
 REDIS = "redis://localhost:6379"
 PLAN = 100_000
 CREDIT = "corrections.credit("
@@ -29,32 +29,33 @@ RECONCILE = "corrections.reconcile("
 
 
 def edited_program() -> str:
-    """Returns the page's program after the edits that the section asks for."""
+    """Returns the page's program after the edits that the example asks for."""
     program = PAGE.program("python")
-    last_of_authenticate = "request.state.limits = customer\n"
+    last_of_authenticate = "state.per_month = customer\n"
     edits = {
-        "async def api() -> str:\n": f"{BILLING.inline('def api(')}\n    {BILLING.inline('corrections.record(')}\n",
-        last_of_authenticate: f"{last_of_authenticate}    {BILLING.inline('request.state.limits =')}\n",
+        "async def api() -> str:\n": f"{STEPS.inline('def api(')}\n    {STEPS.inline('corrections.record(')}\n",
+        last_of_authenticate: f"{last_of_authenticate}    {STEPS.inline('state.per_month =')}\n",
     }
     for old, new in edits.items():
         assert program.count(old) == 1
         program = program.replace(old, new)
-    return f"{BILLING.inline('import ')}\n{program}"
+    return f"{STEPS.inline('import ')}\n{program}"
 
 
 class Service:
     def __init__(self, store: str, name: str = "quota", options: str = "") -> None:
         self.names: dict[str, Any] = {"__name__": "page"}
-        exec(edited_program().replace(REDIS, store).replace('name="quota"', f"name={name!r}{options}"), self.names)
+        program = edited_program().replace(REDIS, store).replace('name="rate"', f'name="{name}-rate"{options}')
+        exec(program.replace('name="quota"', f"name={name!r}{options}"), self.names)
         self.quota, self.corrections = self.names["quota"], self.names["corrections"]
         self.client = TestClient(self.names["app"], headers={"x-api-key": "key-of-acme"}, raise_server_exceptions=False)
 
     def run(self, start: str) -> Any:
-        """Evaluates the section's code that begins so."""
-        return eval(BILLING.inline(start), self.names)
+        """Evaluates the steps' code that begins so."""
+        return eval(STEPS.inline(start), self.names)
 
-    def set_plan(self, limits: str) -> None:
-        self.names["CUSTOMERS"]["key-of-acme"] = ("acme", "paid", limits)
+    def set_quota(self, per_month: int) -> None:
+        self.names["CUSTOMERS"]["key-of-acme"] = ("acme", "paid", 600, per_month)
 
     def statuses(self, count: int, path: str = "/api") -> list[int]:
         return [self.client.get(path).status_code for _ in range(count)]
@@ -83,7 +84,7 @@ def service(request: pytest.FixtureRequest) -> Service:
 
 
 def test_the_ledger_has_only_the_calls_that_were_served(service: Service) -> None:
-    service.set_plan("600/minute; 3/month")
+    service.set_quota(3)
     assert service.statuses(4) == [200, 200, 200, 429]
     assert service.statuses(1, "/usage") == [200]
     assert service.invoice() == 3
@@ -106,7 +107,7 @@ def test_the_first_of_the_month_ends_counter_and_corrections_but_not_the_ledger(
 
 
 def test_a_credit_applies_at_once_and_only_once(service: Service) -> None:
-    service.set_plan("600/minute; 1/month")
+    service.set_quota(1)
     assert service.statuses(2) == [200, 429]
     service.run(CREDIT)
     service.run(CREDIT)
@@ -114,17 +115,12 @@ def test_a_credit_applies_at_once_and_only_once(service: Service) -> None:
     service.run(RECONCILE)
     assert service.client.get("/usage").json() == {"used": 2, "limit": 5001}
     assert service.invoice() == 2
-    assert service.corrections.apply("globex", "1/month") == "1/month"
+    assert service.corrections.apply("globex", 1) == 1
 
 
 def test_a_huge_credit_is_still_a_valid_plan(service: Service) -> None:
     service.corrections.credit("acme", 2**40, "unlimited")
     assert service.statuses(1) == [200]
-
-
-def test_a_plan_with_a_billing_day_is_rejected(service: Service) -> None:
-    with pytest.raises(ValueError, match="a plan must end in"):
-        service.corrections.apply("acme", "60/minute; 1000/month from day 15")
 
 
 @pytest.mark.parametrize("counted", [0, 200, 1000, 1480])
@@ -153,8 +149,7 @@ def test_a_call_whose_handler_throws_becomes_free(service: Service) -> None:
     def broken() -> None:
         raise RuntimeError
 
-    guards = [Depends(service.names["authenticate"]), service.names["by_customer"].fastapi()]
-    service.names["app"].get("/broken", dependencies=guards)(broken)
+    service.names["app"].get("/broken", dependencies=service.names["metered"])(broken)
     assert service.statuses(1, "/broken") == [500]
     assert service.left() == PLAN - 1
     service.run(RECONCILE)
@@ -201,7 +196,7 @@ def test_reconciling_does_not_guess_while_the_store_is_down(own_redis: Redis, on
     assert served == (3 if on_store_error == "deny" else 5)
     with pytest.raises(ConnectionError):
         service.run(RECONCILE)
-    assert service.corrections.apply("acme", "1000/month") == "1000/month"
+    assert service.corrections.apply("acme", 1000) == 1000
 
     own_redis.start()  # Without its data.
     service.quota.ready(PATIENCE_S)
@@ -221,11 +216,11 @@ def test_the_export_includes_open_reservations(own_redis: Redis) -> None:
 
     def counts() -> dict[str, int]:
         keys = json.loads(export(own_redis.url).stdout)["keys"]
-        return {item["key"]: item["usage"][1]["used"] for item in keys}
+        return {item["key"]: item["usage"][0]["used"] for item in keys}
 
-    assert BILLING.inline("usage[") == "usage[1].used"
+    assert BILLING.inline("usage[") == "usage[0].used"
     service.statuses(3)
-    view = service.quota.with_limits("9000/minute; 9000/month")
+    view = service.quota.with_limits("9000/month")
     estimate = view.check("globex", cost=4000)  # Above the limiter's own limits.
     assert counts() == {"acme": 3, "globex": 4000}
     view.settle("globex", estimate, 500)

@@ -80,11 +80,10 @@ def test_taking_what_is_left_ends_and_keeps_the_limit(down: Outage) -> None:
 
 
 def test_the_usage_endpoint_shows_no_numbers(down: Outage) -> None:
-    policy = "60/minute; 1000/month"
     names = {**vars(fastapi), "app": fastapi.FastAPI(), "authenticate": lambda: None}
-    usage = run(PLANS, "async def usage(", quota=down.limiter(policy), **names)["usage"]
+    usage = run(PLANS, "async def usage(", quota=down.limiter("1000/month"), **names)["usage"]
     with pytest.raises(HTTPException, match="503"):
-        asyncio.run(usage(SimpleNamespace(state=SimpleNamespace(user="ada", limits=policy))))
+        asyncio.run(usage(SimpleNamespace(state=SimpleNamespace(user="ada", per_month=1000))))
 
 
 @pytest.mark.parametrize("down", ["local"], indirect=True)

@@ -1,8 +1,9 @@
-"""The plans guide and its tenants' example, as a client sees them. The code is read from the page."""
+"""The plans guide and its examples' middleware, as a client sees them. The code is read from the page."""
 
 import os
 import runpy
 from collections.abc import Iterator
+from datetime import datetime
 from typing import Any
 from unittest import mock
 
@@ -10,6 +11,7 @@ import manual
 import pytest
 from fastapi import Depends, Header, Request
 from fastapi.testclient import TestClient
+from freezegun import freeze_time
 
 from ratelimit.testing import ManualClock, clear_limits, use_clock
 
@@ -54,9 +56,47 @@ def test_the_usage_endpoint_counts_only_the_customers_calls(page: dict[str, Any]
     assert client.get("/usage", headers=ACME).json() == {"used": 2, "limit": 100_000}
 
 
+def set_plan(page: dict[str, Any], per_minute: int, per_month: int) -> None:
+    page["CUSTOMERS"]["key-of-acme"] = ("acme", "paid", per_minute, per_month)
+
+
+@pytest.mark.parametrize(("per_minute", "per_month", "violated"), [(2, 9, "rate"), (9, 2, "quota")])
+def test_a_request_that_one_limit_denies_uses_neither(
+    page: dict[str, Any], per_minute: int, per_month: int, violated: str
+) -> None:
+    set_plan(page, per_minute, per_month)
+    responses = [client_of(page).get("/api", headers=ACME) for _ in range(5)]
+    assert [response.status_code for response in responses] == [200, 200, 429, 429, 429]
+    assert responses[-1].json()["violated-policies"] == [violated]
+    assert [page[limiter].usage("acme")[0].used for limiter in ("rate", "quota")] == [2, 2]
+
+
+def test_a_changed_plan_keeps_the_usage(page: dict[str, Any]) -> None:
+    client = client_of(page)
+    for per_month, allowed in [(3, 3), (2, 0), (5, 2)]:
+        set_plan(page, 600, per_month)
+        assert [client.get("/api", headers=ACME).status_code for _ in range(allowed + 1)] == [200] * allowed + [429]
+    assert client.get("/usage", headers=ACME).json() == {"used": 5, "limit": 5}
+
+
+def test_retry_after_ends_on_the_billing_day(page: dict[str, Any]) -> None:
+    def subscribe(request: Request) -> None:
+        request.state.billing_day, request.state.time_zone = 15, "America/Los_Angeles"
+
+    set_plan(page, 600, 1)
+    now, end = (datetime.fromisoformat(time) for time in ("2027-03-12T00:00-08:00", "2027-03-15T00:00-07:00"))
+    with freeze_time(now), use_clock():
+        by_billing_day = runpy.run_path(str(manual.ROOT / "examples/plans/billing_day.py"))["by_billing_day"]
+        guards = [Depends(page["authenticate"]), Depends(subscribe), page["by_rate"].fastapi()]
+        page["app"].get("/subscribed", dependencies=[*guards, by_billing_day.fastapi()])(list_items)
+        allowed, denied = (client_of(page).get("/subscribed", headers=ACME) for _ in range(2))
+    assert (allowed.status_code, denied.json()["violated-policies"]) == (200, ["quota"])
+    assert int(denied.headers["retry-after"]) == (end - now).total_seconds()
+
+
 def test_a_required_header_parameter_gives_the_500_that_the_page_warns_of(page: dict[str, Any]) -> None:
     def authenticate(request: Request, x_api_key: str = Header()) -> None:
         page["authenticate"](request)
 
-    page["app"].get("/required", dependencies=[Depends(authenticate), page["by_customer"].fastapi()])(list_items)
+    page["app"].get("/required", dependencies=[Depends(authenticate), page["by_quota"].fastapi()])(list_items)
     assert client_of(page).get("/required").status_code == 500

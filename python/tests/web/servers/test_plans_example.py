@@ -82,26 +82,27 @@ def test_four_workers_share_a_quota_across_an_upgrade_and_the_end_of_a_month(api
         assert api.workers[0].ask(path, x_api_key="unknown").status == 401
 
     first = api.get("/items")
-    assert first.headers["ratelimit-policy"] == '"minute";q=60;w=60, "month";q=20'
+    assert first.headers["ratelimit-policy"] == '"rate";q=60;w=60, "quota";q=20'
     assert api.statuses(39) == {200: 19, 429: 20}
     assert 3590 <= int(api.get("/items").headers["retry-after"]) <= 3600
-    assert api.usage() == {
-        "plan": "free",
-        "minute": {"limit": 60, "used": 20, "remaining": 40, "reset_after": 60},
-        "month": {"limit": 20, "used": 20, "remaining": 0, "reset_after": 3600},
-    }
+    assert api.usage() == {"plan": "free", "limit": 20, "used": 20, "reset_after": 3600}
 
     api.set_time("2032-02-29T23:59:59")
     api.sql("UPDATE customers SET plan = 'pro'")
     assert api.statuses(40) == {200: 30, 429: 10}
-    assert api.usage()["month"] == {"limit": 50, "used": 50, "remaining": 0, "reset_after": 1}
+    assert api.usage() == {"plan": "pro", "limit": 50, "used": 50, "reset_after": 1}
 
     api.set_time("2032-03-01T00:00")
-    assert api.usage()["month"] == {"limit": 50, "used": 0, "remaining": 50, "reset_after": 31 * 86_400}
+    assert api.usage() == {"plan": "pro", "limit": 50, "used": 0, "reset_after": 31 * 86_400}
     for worker in range(4):
         # The clock has jumped, so the worker still has February's denial cached.
         until(lambda: api.get("/items", worker).status == 200)  # noqa: B023
     assert api.statuses(60) == {200: 46, 429: 14}
+
+    api.sql("UPDATE plans SET per_minute = 52, per_month = 100")
+    until(lambda: api.get("/items").status == 200)
+    assert [api.get("/items").status for _ in range(3)] == [200, 429, 429]
+    assert api.usage()["used"] == 52
 
     api.redis.kill()
     assert api.get("/usage").status == 503
@@ -118,9 +119,9 @@ def test_four_workers_share_an_exact_quota_in_postgresql(postgres: Any, tmp_path
 
         api.sql("UPDATE customers SET plan = 'pro'")
         assert api.statuses(40) == {200: 30, 429: 10}
-        observer = ratelimit.shared("60/minute; 1000/month", name="api", store=postgres.url)
+        observer = ratelimit.shared("1000/month", name="quota", store=postgres.url)
         observer.ready(PATIENCE_S)
-        assert observer.usage("acme")[1].used == 50
+        assert observer.usage("acme")[0].used == 50
 
 
 def test_the_example_is_short() -> None:
