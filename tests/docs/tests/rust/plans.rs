@@ -57,7 +57,7 @@ fn a_request_that_one_limit_denies_does_not_use_the_other() {
     let service = serve("plans-denials");
     for (denying, other) in [(&service.rate, &service.quota), (&service.quota, &service.rate)] {
         // Unlike a used-up window, a block cannot end during the test.
-        denying.block("acme", 86_400_000).wait().unwrap();
+        let _ = denying.block("acme", 86_400_000).wait().unwrap();
         let response = response_to(service.address, ACME);
         assert!(response.starts_with("HTTP/1.1 429"), "{response}");
         assert_eq!(other.usage("acme").wait().unwrap()[0].used, 0);
