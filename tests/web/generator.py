@@ -70,24 +70,22 @@ def resets_exactly(limit: Limit, limits: Sequence[Limit], counters: Sequence[Cou
 
 
 def request_to(dice: Random, possible_calls: Sequence[str], traits: Sequence[str]) -> Request:
-    can_settle = "cannot_settle" not in traits
-
     def corrections() -> list[str]:
-        return dice.choices(possible_calls, k=dice.choice([0, 0, 1, 2, 3]) if can_settle else 0)
+        return dice.choices(possible_calls, k=dice.choice([0, 0, 1, 2, 3]))
 
     calls = corrections()
-    if can_settle and dice.random() < 0.3:
+    if dice.random() < 0.3:
         inner = dice.choice(["guard", "function", "view"] if "has_decorators" in traits else ["guard"])
         calls.insert(dice.randint(0, len(calls)), inner + dice.choice(["", " caught"]))
     can_leave = "misses_disconnects" not in traits
     ends = {
         "respond": 50,
         "throw": 10,
-        "stream": 15 * can_settle,
+        "stream": 15,
         "timeout": 1 if "slow_timeouts" in traits else 10,
         "cancel": 20 * ("can_cancel" in traits),
         "disconnect": 8 * can_leave,
-        "abort": 8 * can_leave * can_settle,
+        "abort": 8 * can_leave,
     }
     end: Any = dice.choices(list(ends), list(ends.values()))[0]
     return Request(

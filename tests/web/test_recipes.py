@@ -19,6 +19,12 @@ COPIES = [
         "java",
         "bindings/java/src/test/java/ratelimit/web/RateLimitFilterTest.java",
     ),
+    (
+        "docs/languages/java.md",
+        "Settle the true cost",
+        "java",
+        "bindings/java/src/test/java/ratelimit/web/SettlementTest.java",
+    ),
     ("docs/languages/rust.md", "Web servers", "rust", "bindings/tower/tests/server/recipes.rs"),
 ]
 # A page, the heading of its migration table, and the file that runs the calls in its second column.

@@ -4,7 +4,6 @@ import com.google.gson.JsonParser;
 import jakarta.servlet.AsyncContext;
 import jakarta.servlet.AsyncEvent;
 import jakarta.servlet.AsyncListener;
-import jakarta.servlet.Filter;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.FilterRegistration;
 import jakarta.servlet.ServletContext;
@@ -17,11 +16,10 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Clock;
 import java.time.Duration;
-import java.time.Instant;
-import java.time.ZoneOffset;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.function.IntPredicate;
@@ -58,6 +56,8 @@ public final class Server extends HttpServlet {
             "always", status -> true,
             "throws", status -> broken());
     private static final Map<String, Limiter> LIMITERS = new HashMap<>();
+    /** The limits of each path, outermost first. */
+    private static final Map<String, List<RateLimitFilter>> ROUTES = new HashMap<>();
 
     public static void main(String[] arguments) throws Exception {
         JsonElement routes = JsonParser.parseString(Files.readString(Path.of(System.getenv("ROUTES"))));
@@ -74,22 +74,24 @@ public final class Server extends HttpServlet {
         var servlet = context.addServlet("answer", new Server());
         servlet.addMapping("/");
         servlet.setAsyncSupported(true);
-        FilterRegistration.Dynamic outer = context.addFilter("outer", Server::preset);
+        FilterRegistration.Dynamic outer = context.addFilter("outer", Server::outsideLimits);
         outer.addMappingForUrlPatterns(null, true, "/*");
         outer.setAsyncSupported(true);
         for (JsonElement route : routes.getAsJsonArray()) {
             String path = route.getAsJsonObject().get("path").getAsString();
             for (JsonElement limit : route.getAsJsonObject().getAsJsonArray("limits")) {
                 String name = "limit" + context.getFilterRegistrations().size();
-                FilterRegistration.Dynamic filter = context.addFilter(name, filter(limit.getAsJsonObject()));
+                RateLimitFilter built = filter(limit.getAsJsonObject());
+                ROUTES.computeIfAbsent(path, unused -> new ArrayList<>()).add(built);
+                FilterRegistration.Dynamic filter = context.addFilter(name, built);
                 filter.addMappingForUrlPatterns(null, true, path);
                 filter.setAsyncSupported(true);
             }
         }
     }
 
-    /** Sets the response header that a request asks for, outside the limits. */
-    private static void preset(ServletRequest request, ServletResponse response, FilterChain chain)
+    /** Sets the response header that a request asks for, and arranges the calls after a timeout. */
+    private static void outsideLimits(ServletRequest request, ServletResponse response, FilterChain chain)
             throws IOException, ServletException {
         String line = ((HttpServletRequest) request).getHeader("x-outer");
         if (line != null) {
@@ -97,9 +99,14 @@ public final class Server extends HttpServlet {
             ((HttpServletResponse) response).setHeader(header[0], header[1]);
         }
         chain.doFilter(request, response);
+        if (request.isAsyncStarted()) {
+            // This listener comes after that of the limits, so the calls follow their refunds.
+            Runnable laterCalls = calls((HttpServletRequest) request, "x-later-calls");
+            request.getAsyncContext().addListener(new GatewayTimeout((HttpServletResponse) response, laterCalls));
+        }
     }
 
-    private static Filter filter(JsonObject limit) {
+    private static RateLimitFilter filter(JsonObject limit) {
         JsonElement shared = limit.remove("limiter");
         LimiterBuilder limiter = Limiter.builder(limit.remove("limit").getAsString());
         if (limit.has("max_identities")) {
@@ -109,7 +116,7 @@ public final class Server extends HttpServlet {
             limiter.store(limit.remove("store").getAsString(), (shared != null ? shared : limit.get("name")).getAsString());
             limiter.deadline(Duration.ofMinutes(1));
         } else {
-            limiter.clock(Clock.fixed(Instant.EPOCH, ZoneOffset.UTC));
+            limiter.clock(Calls.CLOCK);
         }
         if (limit.has("on_store_error")) {
             String answer = limit.remove("on_store_error").getAsString();
@@ -175,15 +182,26 @@ public final class Server extends HttpServlet {
     protected void service(HttpServletRequest request, HttpServletResponse response) throws IOException {
         if (request.getRequestURI().equals("/usage")) {
             response.getWriter().print(usage(request.getHeader("x-limiters")));
-        } else if ("throw".equals(request.getHeader("x-end"))) {
+            return;
+        }
+        calls(request, "x-calls").run();
+        String end = request.getHeader("x-end");
+        if ("throw".equals(end)) {
             broken();
-        } else if ("timeout".equals(request.getHeader("x-end"))) {
-            AsyncContext unanswered = request.startAsync();
-            unanswered.setTimeout(1);
-            unanswered.addListener(new GatewayTimeout(response));
+        } else if ("timeout".equals(end)) {
+            request.startAsync().setTimeout(1);
         } else {
             answer(request, response);
         }
+        if ("stream".equals(end)) {
+            response.flushBuffer();
+            calls(request, "x-later-calls").run();
+        }
+    }
+
+    private static Runnable calls(HttpServletRequest request, String header) {
+        List<RateLimitFilter> limits = ROUTES.getOrDefault(request.getRequestURI(), List.of());
+        return new Calls(request.getHeader(header), limits.stream().map(limit -> limit.settlement(request)).toList());
     }
 
     private static String usage(String names) {
@@ -207,7 +225,7 @@ public final class Server extends HttpServlet {
         response.getWriter().print("remaining=" + remaining);
     }
 
-    private record GatewayTimeout(HttpServletResponse response) implements AsyncListener {
+    private record GatewayTimeout(HttpServletResponse response, Runnable laterCalls) implements AsyncListener {
         @Override
         public void onTimeout(AsyncEvent event) {
             response.setStatus(504);
@@ -215,7 +233,9 @@ public final class Server extends HttpServlet {
         }
 
         @Override
-        public void onComplete(AsyncEvent event) {}
+        public void onComplete(AsyncEvent event) {
+            laterCalls.run();
+        }
 
         @Override
         public void onError(AsyncEvent event) {}

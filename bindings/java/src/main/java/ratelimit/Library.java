@@ -103,6 +103,9 @@ final class Library {
 
     static native int ratelimit_settle(long limiter, long key, long decision, long cost, long nowMs, long change);
 
+    static native int ratelimit_settle_or_start(
+            long limiter, long key, long decision, long cost, Done done, long context, long ticket);
+
     static native int ratelimit_undo(long limiter, long key, long decision, long nowMs, long refunded);
 
     static native int ratelimit_shares_counters(long limiter, long other, long areShared);

@@ -22,9 +22,10 @@ import java.util.concurrent.CompletableFuture;
  * {@link #close}. A denied request is a {@link Decision}, not an exception.
  *
  * <p>A virtual thread releases its carrier while it waits for a network store. On a virtual thread,
- * {@code check}, {@code consume} and {@code consumeAll} need no other thread. Other operations, such as
- * {@code checkAll} and {@code refund}, run on a shared pool of up to 256 platform threads, and queue beyond that. So do
- * the servlet filter's refunds and rollbacks. Before Java 24, a call inside {@code synchronized} pins the carrier.
+ * {@code check}, {@code consume}, {@code consumeAll} and the servlet filter's {@code settle} need no other thread.
+ * Other operations, such as {@code checkAll} and {@code refund}, run on a shared pool of up to 256 platform threads,
+ * and queue beyond that. So do the servlet filter's refunds, resets and rollbacks. Before Java 24, a call inside
+ * {@code synchronized} pins the carrier.
  *
  * <p>On any thread, an interrupt cancels only {@link #consume} and {@link Limiters#consumeAll}. Other calls complete,
  * and the thread keeps its interrupt status.
@@ -105,6 +106,24 @@ public final class Limiter implements AutoCloseable {
             return check(key, cost);
         }
         return Wait.uninterruptibly(Wait.startInternal(Wait.forKey(open(), key, cost, Duration.ZERO)));
+    }
+
+    /**
+     * Settles a decision, or charges the cost if the decision is null. Unlike {@code settle} and {@code charge}, it has
+     * no result, and so needs no other thread on a virtual thread.
+     *
+     * @hidden public only for the package {@code ratelimit.web}
+     */
+    public void settleOrCharge(Key key, Decision decision, long cost) {
+        NativeLimiter used = open();
+        // The asynchronous function has no parameter for the time.
+        if (used.wouldPin() && clock == null) {
+            Wait.uninterruptibly(Wait.startInternal(Wait.forSettle(used, key, decision, cost)));
+        } else if (decision == null) {
+            charge(key, cost);
+        } else {
+            settle(key, decision, cost);
+        }
     }
 
     /**

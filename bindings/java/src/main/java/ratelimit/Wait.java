@@ -88,6 +88,17 @@ final class Wait<T> extends CompletableFuture<T> {
         return new Request<>(List.of(limiter), new long[] {cost}, start, (decisions, index) -> decisions.apply(0));
     }
 
+    /** Settles the decision, or charges the cost if the decision is null. */
+    static Request<Void> forSettle(NativeLimiter limiter, Key key, Decision decision, long cost) {
+        Start start = (scratch, context) -> {
+            long written = key.write(scratch);
+            long estimate = decision == null ? 0 : decision.write(scratch);
+            long ticket = scratch.result(DECISIONS);
+            return Library.ratelimit_settle_or_start(limiter.address, written, estimate, cost, DONE, context, ticket);
+        };
+        return new Request<>(List.of(limiter), new long[] {cost}, start, (decisions, index) -> null);
+    }
+
     static <T> Wait<T> start(Request<T> request) {
         return new Wait<>(request, CONTINUATIONS).begin();
     }

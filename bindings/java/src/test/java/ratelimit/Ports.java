@@ -10,14 +10,14 @@ import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
 
 /** Ports for the servers that tests start. scripts/ports.py explains the rule. */
-final class Ports {
+public final class Ports {
     /** The garbage collector would close a socket without a reference. */
     private static final List<DatagramSocket> RESERVATIONS = new ArrayList<>();
 
     private Ports() {}
 
     /** Returns a free TCP port, which no other test gets until this process exits. */
-    static synchronized int free() throws IOException {
+    public static synchronized int free() throws IOException {
         InetAddress loopback = InetAddress.getByName("127.0.0.1");
         for (int tried = 0; tried < 100; tried++) {
             int port = ThreadLocalRandom.current().nextInt(10_000, 20_000);

@@ -3,10 +3,10 @@ package ratelimit;
 import java.time.Duration;
 
 /** Limiters for the tests that need a store's reply. A busy machine can miss the default deadline. */
-final class Stores {
+public final class Stores {
     private Stores() {}
 
-    static LimiterBuilder withLongDeadline(String policies) {
+    public static LimiterBuilder withLongDeadline(String policies) {
         return Limiter.builder(policies).deadline(Duration.ofMinutes(1));
     }
 }

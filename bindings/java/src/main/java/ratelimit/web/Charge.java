@@ -8,18 +8,30 @@ import ratelimit.Limiter;
 /** What one limit has decided about a request, and what has become of its permits. Its exchange guards it. */
 final class Charge {
     enum State {
-        /** The request holds permits that can still be rolled back or refunded. */
+        /** The request holds permits that can still be rolled back, or refunded because of its response. */
         HELD,
-        /** An inner limit has denied the request. */
-        ROLLED_BACK,
-        /** Nothing is left to release: the limit took no permits, or the request was denied or has ended. */
-        CLOSED
+        /** Only the handler can still change the cost: the request has ended, or has passed without taking permits. */
+        KEPT,
+        /** The response has earned a refund. The handler can still settle, which charges the whole cost. */
+        REFUNDED,
+        /** The handler has settled, refunded or reset it. */
+        CORRECTED,
+        /** This limit or an inner one has denied the request, and nothing was rolled back. */
+        DENIED,
+        /** An inner limit has denied the request, and the permits were returned. */
+        ROLLED_BACK;
+
+        /** Returns whether the handler can still settle or refund. */
+        boolean isOpen() {
+            return this == HELD || this == KEPT || this == REFUNDED;
+        }
     }
 
     final RateLimitFilter filter;
-    // These three are null if the limit did not check the request.
+    // These two are null if the limit did not check the request.
     final Limiter view;
     final Key key;
+    /** Null if the limit did not check the request, or the request costs 0. */
     final Decision decision;
     /** Tells apart the items of a batch that pass one filter in parallel. */
     final Thread thread = Thread.currentThread();
@@ -29,6 +41,8 @@ final class Charge {
     int innerStatus;
     /** Whether the key is that of the client's preflights. */
     boolean isPreflight;
+    /** Whether the request cost 0, and the filter is running again in a further dispatch. */
+    boolean isReopened;
     /** The headers by which inner code can answer a preflight: those that outer code had not set. Else null. */
     List<String> awaitedCors;
 
@@ -37,7 +51,16 @@ final class Charge {
         this.view = view;
         this.key = key;
         this.decision = decision;
-        state = isAllowed() ? State.HELD : State.CLOSED;
+        if (isAllowed()) {
+            state = State.HELD;
+        } else {
+            state = decision == null || filter.isDryRun() ? State.KEPT : State.DENIED;
+        }
+    }
+
+    /** Returns whether the request has passed at a cost of 0. */
+    boolean isFree() {
+        return key != null && decision == null;
     }
 
     boolean isAllowed() {

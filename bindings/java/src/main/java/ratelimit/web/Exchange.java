@@ -52,6 +52,14 @@ final class Exchange {
     }
 
     synchronized void add(Charge charge) {
+        Charge free = reopenedCharge(charge.filter);
+        if (free != null) {
+            free.isReopened = false;
+            if (charge.decision == null) {
+                return;
+            }
+            charges.remove(free);
+        }
         for (Charge outer : charges) {
             if (outer.filter.isDryRun() != charge.filter.isDryRun() && outer.hasSameCounter(charge)) {
                 (outer.filter.isDryRun() ? outer : charge).filter.warnOfSharedCounters();
@@ -61,15 +69,51 @@ final class Exchange {
     }
 
     /**
-     * Returns whether a filter must run again in a further dispatch. It must not if it has already decided, or for the
-     * error page of a denial. A filter that skipped the request does run again, because the path has changed.
+     * Returns whether a filter must run again in a further dispatch. It must not if it has already decided or been
+     * settled, or for the error page of a denial. If the request was skipped or cost 0, the filter does run again,
+     * because the path has changed. A charge of 0 stays for the handler to settle, unless a decision replaces it.
      */
     synchronized boolean reopen(RateLimitFilter filter, DispatcherType type) {
-        boolean hasDecided = charges.stream().anyMatch(charge -> charge.filter == filter && charge.decision != null);
-        if (hasDecided || type == DispatcherType.ERROR && denial != null) {
+        List<Charge> own = chargesOf(filter);
+        boolean hasCounted = own.stream().anyMatch(charge -> !charge.isFree() || !charge.state.isOpen());
+        if (hasCounted || type == DispatcherType.ERROR && denial != null) {
             return false;
         }
-        charges.removeIf(charge -> charge.filter == filter);
+        charges.removeIf(charge -> charge.filter == filter && !charge.isFree());
+        own.forEach(charge -> charge.isReopened = true);
+        return true;
+    }
+
+    /** Returns the charge of 0 with which the request has passed this filter in an earlier dispatch, or null. */
+    synchronized Charge reopenedCharge(RateLimitFilter filter) {
+        for (Charge charge : charges) {
+            if (charge.filter == filter && charge.isReopened) {
+                return charge;
+            }
+        }
+        return null;
+    }
+
+    /** Returns a charge for each time that the filter has checked the request, or let it pass at a cost of 0. */
+    synchronized List<Charge> chargesOf(RateLimitFilter filter) {
+        return charges.stream().filter(charge -> charge.filter == filter && charge.key != null).toList();
+    }
+
+    /** Marks a charge as corrected by the handler, if it is open. Returns the state that it had. */
+    synchronized Charge.State markCorrected(Charge charge) {
+        Charge.State before = charge.state;
+        if (before.isOpen()) {
+            charge.state = Charge.State.CORRECTED;
+        }
+        return before;
+    }
+
+    /** Marks a charge as refunded because of the response. Returns false if the handler has corrected it. */
+    synchronized boolean markRefunded(Charge charge) {
+        if (charge.state != Charge.State.KEPT) {
+            return false;
+        }
+        charge.state = Charge.State.REFUNDED;
         return true;
     }
 
@@ -95,10 +139,13 @@ final class Exchange {
      * has allowed the request before, as for an earlier item of a batch, because that work has run.
      */
     LimitedResponse deny(RateLimitFilter filter, HttpServletResponse response, List<byte[]> accept) {
-        boolean hasWorked = hasAllowed(filter);
-        for (Charge charge : closeHeld()) {
-            if (!hasWorked && charge.filter.rollBack(charge)) {
-                markRolledBack(charge);
+        if (hasAllowed(filter)) {
+            endHeld(Charge.State.KEPT);
+        } else {
+            for (Charge charge : endHeld(Charge.State.DENIED)) {
+                if (charge.filter.refunds.rollBack(charge)) {
+                    markRolledBack(charge);
+                }
             }
         }
         return recordDenial(response, accept);
@@ -129,24 +176,24 @@ final class Exchange {
     }
 
     /** Applies each filter's refundIf to the handler's response. */
-    void settle(HttpServletResponse response, boolean holdsMonitor) {
-        for (Charge charge : closeHeld()) {
-            charge.filter.refund(charge, response, holdsMonitor);
+    void finish(HttpServletResponse response, boolean holdsMonitor) {
+        for (Charge charge : endHeld(Charge.State.KEPT)) {
+            charge.filter.refunds.refundByResponse(this, charge, response, holdsMonitor);
         }
     }
 
     /** Refunds an answered preflight before its headers are sent, after which the browser sends its request. */
-    void settleAnswered(HttpServletResponse response) {
-        for (Charge charge : closeAnswered(response)) {
-            charge.filter.refund(charge, response, false);
+    void refundAnswered(HttpServletResponse response) {
+        for (Charge charge : endAnswered(response)) {
+            charge.filter.refunds.refundByResponse(this, charge, response, false);
         }
     }
 
-    private synchronized List<Charge> closeAnswered(HttpServletResponse response) {
+    private synchronized List<Charge> endAnswered(HttpServletResponse response) {
         List<Charge> answered = new ArrayList<>();
         for (Charge charge : charges) {
             if (charge.state == Charge.State.HELD && Preflight.isAnswered(charge, response)) {
-                charge.state = Charge.State.CLOSED;
+                charge.state = Charge.State.KEPT;
                 answered.add(charge);
             }
         }
@@ -155,15 +202,15 @@ final class Exchange {
 
     /** Notes that the handler gave no response, so there is no refund. */
     void fail() {
-        closeHeld();
+        endHeld(Charge.State.KEPT);
     }
 
-    /** Closes the charges that hold permits, and returns them. So only one caller can release a charge's permits. */
-    private synchronized List<Charge> closeHeld() {
+    /** Moves the held charges to another state, and returns them. So only one caller can release a charge's permits. */
+    private synchronized List<Charge> endHeld(Charge.State next) {
         List<Charge> held = new ArrayList<>(charges.size());
         for (Charge charge : charges) {
             if (charge.state == Charge.State.HELD) {
-                charge.state = Charge.State.CLOSED;
+                charge.state = next;
                 held.add(charge);
             }
         }

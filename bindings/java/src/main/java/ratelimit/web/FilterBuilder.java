@@ -85,7 +85,10 @@ public final class FilterBuilder implements Cloneable {
         return this;
     }
 
-    /** Computes how many permits a request takes. The default is 1. A request that costs 0 is not limited. */
+    /**
+     * Computes how many permits a request takes. The default is 1. A request that costs 0 is not limited, so if the
+     * servlet will {@linkplain Settlement#settle settle} the cost, estimate at least 1.
+     */
     public FilterBuilder cost(ToLongFunction<HttpServletRequest> function) {
         cost = function;
         return this;

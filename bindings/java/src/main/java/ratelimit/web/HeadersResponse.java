@@ -38,7 +38,7 @@ final class HeadersResponse extends HttpServletResponseWrapper {
     @Override
     public void flushBuffer() throws IOException {
         writeHeaders();
-        exchange.settleAnswered(original);
+        exchange.refundAnswered(original);
         super.flushBuffer();
     }
 

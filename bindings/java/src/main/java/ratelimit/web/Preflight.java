@@ -41,7 +41,7 @@ final class Preflight {
         // A header that is set already comes from an outer filter, and does not show who has answered.
         charge.awaitedCors = CORS_ANSWERS.stream().filter(name -> !response.containsHeader(name)).toList();
         exchange.add(charge);
-        if (charge.isAllowed()) {
+        if (charge.isFree() || charge.isAllowed()) {
             return true;
         }
         exchange.deny(filter, response, List.of());
@@ -53,7 +53,7 @@ final class Preflight {
         return false;
     }
 
-    /** Returns the charge of a preflight, or null if it is free. */
+    /** Returns the charge of a preflight, or null if it leaves no trace. */
     private static Charge check(RateLimitFilter filter, HttpServletRequest request, Exchange exchange) {
         FilterBuilder options = filter.options;
         if (options.isDryRun || options.skip.test(request)) {
@@ -74,14 +74,11 @@ final class Preflight {
             }
         }
         long cost = options.cost.applyAsLong(request);
-        if (cost == 0) {
-            return null;
-        }
         Key key = keyOf(parts);
         // A lockout would let one burst stop a browser for long.
-        Decision decision = view.checkWithoutLockout(key, cost);
+        Decision decision = cost == 0 ? filter.denialOfFree(view, key, exchange) : view.checkWithoutLockout(key, cost);
         // The request that follows may have a row already, or a user with a larger plan.
-        Decision.Kind kind = decision.kind();
+        Decision.Kind kind = decision == null ? null : decision.kind();
         if (kind == Decision.Kind.SATURATED || kind == Decision.Kind.EXCEEDS_LIMIT && options.hasPlans) {
             return null;
         }

@@ -129,6 +129,23 @@ class VirtualThreadsFilterTest {
     }
 
     @Test
+    void aSettlementReleasesItsCarrier() throws Exception {
+        assertEquals(200, unpinned(sendAndSettle(1, 3)).statusCode());
+        assertEquals(2, limiter.remaining("ada"));
+    }
+
+    @Test
+    void theSettlementOfAFreeRequestReleasesItsCarrier() throws Exception {
+        assertEquals(200, unpinned(sendAndSettle(0, 4)).statusCode());
+        assertEquals(1, limiter.remaining("ada"));
+    }
+
+    private Future<HttpResponse<Void>> sendAndSettle(long estimate, long cost) throws Exception {
+        RateLimitFilter filter = RateLimitFilter.builder(limiter).key(ADA).cost(request -> estimate).build();
+        return send("/", filter, holding(), (request, response, chain) -> filter.settlement(request).settle(cost));
+    }
+
+    @Test
     void aRefundAfterAnAsyncResponseDoesNotWaitInTheServersMonitor() throws Exception {
         Future<HttpResponse<Void>> response = send("/async", refunding(), holding());
         redis.assertCarrierIsFree();
