@@ -12,7 +12,7 @@ import manual
 from processes import Processes, seconds, until
 
 NOW = seconds("2027-02-10 12:00:00")
-QUOTA = "(quota := shared('100/minute; 10000/month', name='quota', store=store{}))"
+QUOTA = "(quota := shared('10000/month', name='quota', store=store{}))"
 
 
 class Runbook(Processes):
@@ -45,7 +45,7 @@ class Runbook(Processes):
                     self.assertEqual(done.returncode, 0)
                     is_same = doctest.OutputChecker().check_output(expected, done.stdout, doctest.ELLIPSIS)
                     self.assertTrue(is_same, done.stdout)
-            self.assertEqual(worker("suspensions.allow('acme'), quota.usage('acme')[1].used"), [True, 9000])
+            self.assertEqual(worker("suspensions.allow('acme'), quota.usage('acme')[0].used"), [True, 9000])
 
     def test_the_catalog_recovers_from_a_wrong_clock_of_the_server(self):
         for error_s in [365 * 86_400, -365 * 86_400]:
@@ -60,7 +60,7 @@ class Runbook(Processes):
         url = f"file://{self.directory}/limits"
         worker = self.service(url)
         worker("quota.check('acme'), shared('20000/month', name='quota', store=store).check('globex')")
-        for limit in ["20000/month", "100/minute; 10000/month"]:
+        for limit in ["20000/month", "10000/month"]:
             done = self.cli(url, f"ratelimit key block acme --name quota --limit '{limit}'")
             self.assertEqual((done.returncode, "has several" in done.stderr), (0, True))
 
@@ -86,4 +86,4 @@ class Runbook(Processes):
         self.assertRegex(self.cli(url, "ratelimit doctor").stdout, "failed +capacity")
         full.stop()
         restarted = self.service(url, ", max_identities=100")
-        self.assertEqual(restarted("quota.check('c').kind, quota.usage('a')[1].used"), ["allowed", 5])
+        self.assertEqual(restarted("quota.check('c').kind, quota.usage('a')[0].used"), ["allowed", 5])
