@@ -1,24 +1,39 @@
 //! The limits that are attached to a request's route.
 
 use crate::batch::Batch;
+use crate::correction::ChargeState;
+use crate::key::RequestKey;
 use crate::settings::{Chosen, Picked, Settings};
 use http::Extensions;
 use ratelimit_core::http::AttachedLimit;
-use ratelimit_core::{DecidedBy, Decision};
+use ratelimit_core::{AsKey, DecidedBy, Decision};
 use std::sync::Arc;
 
 /// One layer's limit and its decision for a request. Inner layers find it in the request's extensions, so the innermost
-/// one can write the headers for all limits.
-#[derive(Clone)]
+/// one can write the headers for all limits. The handler finds it there too, to correct the charge.
 pub(crate) struct Attached {
     pub(crate) settings: Arc<Settings>,
     picked: Picked,
+    /// `None` if the limit does not apply to the request. One that costs 0 has a key, but no decision.
+    pub(crate) key: Option<RequestKey>,
     /// `None` if the limit was not checked.
     pub(crate) decision: Option<Decision>,
-    /// Of the key that was checked, if there are dry runs.
-    pub(crate) fingerprint: u32,
+    /// Whether the request was checked as a preflight, under a key of its own.
+    pub(crate) is_preflight: bool,
+    pub(crate) state: ChargeState,
     outer: Option<Arc<Attached>>,
     batch: Batch,
+}
+
+/// The request extension with the entry of the nearest enclosing layer.
+struct Innermost(Arc<Attached>);
+
+/// It is cloned only together with its request.
+impl Clone for Innermost {
+    fn clone(&self) -> Innermost {
+        self.0.batch.note_copy();
+        Innermost(Arc::clone(&self.0))
+    }
 }
 
 /// Returns the decisions of the limits that wrap a handler, outermost first, including dry runs. A limit has no
@@ -33,33 +48,46 @@ pub(crate) struct Attached {
 /// ```
 #[must_use]
 pub fn decisions(extensions: &Extensions) -> Vec<Decision> {
-    let limits = std::iter::successors(extensions.get::<Attached>(), |one| one.outer.as_deref());
-    let mut all: Vec<_> = limits.filter_map(|one| one.decision).collect();
+    let mut all: Vec<_> = Attached::all(extensions).filter_map(|one| one.decision).collect();
     all.reverse();
     all
 }
 
 impl Attached {
+    #[inline(always)]
     pub(crate) fn new(
         settings: &Arc<Settings>,
         picked: Picked,
+        key: Option<RequestKey>,
         decision: Option<Decision>,
         outer: Option<Arc<Attached>>,
     ) -> Attached {
-        Attached { settings: Arc::clone(settings), picked, decision, fingerprint: 0, outer, batch: Batch::default() }
+        Attached {
+            settings: Arc::clone(settings),
+            picked,
+            key,
+            decision,
+            is_preflight: false,
+            state: ChargeState::default(),
+            outer,
+            batch: Batch::default(),
+        }
+    }
+
+    /// Returns the entries of the layers that a request has passed, innermost first.
+    pub(crate) fn all(extensions: &Extensions) -> impl Iterator<Item = &Arc<Attached>> {
+        let innermost = extensions.get::<Innermost>().map(|innermost| &innermost.0);
+        std::iter::successors(innermost, |one| one.outer.as_ref())
     }
 
     /// Adds this entry to the extensions of a request that goes on to the inner service.
-    pub(crate) fn pass_on(&self, extensions: &mut Extensions) {
+    pub(crate) fn pass_on(self: &Arc<Self>, extensions: &mut Extensions) {
         if self.decision.is_some() {
             for outer in self.outer_limits() {
                 outer.batch.note_allowed_by(&self.settings);
             }
         }
-        // A clone would count as a copy of the request, and allocate.
-        let mut entry = Attached::new(&self.settings, self.picked.clone(), self.decision, self.outer.clone());
-        entry.fingerprint = self.fingerprint;
-        extensions.insert(entry);
+        extensions.insert(Innermost(Arc::clone(self)));
     }
 
     /// Returns whether this layer has allowed a copy of the request, such as an earlier item of a batch.
@@ -69,7 +97,7 @@ impl Attached {
 
     /// Removes the enclosing layer's entry from the extensions.
     pub(crate) fn outer(extensions: &mut Extensions) -> Option<Arc<Attached>> {
-        extensions.remove().map(Arc::new)
+        extensions.remove::<Innermost>().map(|innermost| innermost.0)
     }
 
     pub(crate) fn has_outer(&self) -> bool {
@@ -85,7 +113,7 @@ impl Attached {
     pub(crate) fn has_same_counter(&self, other: &Attached) -> bool {
         self.decision.is_some()
             && other.decision.is_some()
-            && self.fingerprint == other.fingerprint
+            && self.key.as_ref().map(AsKey::as_key) == other.key.as_ref().map(AsKey::as_key)
             && self.limited().zip(other.limited()).is_some_and(|(own, its)| own.shares_counters(its))
     }
 
@@ -98,7 +126,8 @@ impl Attached {
     fn shown_after_inner_denial(&self) -> Option<Decision> {
         let mut decision = self.decision?;
         let only_counts = self.limited().is_some_and(Chosen::only_counts);
-        if self.settings.roll_back && !only_counts && decision.decided_by != DecidedBy::Nobody {
+        let is_rolled_back = self.settings.roll_back && !only_counts && self.state.is_held();
+        if is_rolled_back && decision.decided_by != DecidedBy::Nobody {
             decision.remaining = decision.remaining.saturating_add(decision.cost).min(decision.limit);
         }
         Some(decision)

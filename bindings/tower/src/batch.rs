@@ -7,17 +7,15 @@ type Layers = Vec<Arc<Settings>>;
 
 /// The layers that have allowed a copy of a request, such as an item of a batch with clones of its extensions.
 ///
-/// All clones share one list. The first clone creates it, so a request that is never copied allocates nothing.
+/// The first copy creates the list, so a request that is never copied allocates nothing.
 #[derive(Default)]
-pub(crate) struct Batch(OnceLock<Arc<Mutex<Layers>>>);
-
-impl Clone for Batch {
-    fn clone(&self) -> Batch {
-        Batch(OnceLock::from(Arc::clone(self.0.get_or_init(Arc::default))))
-    }
-}
+pub(crate) struct Batch(OnceLock<Box<Mutex<Layers>>>);
 
 impl Batch {
+    pub(crate) fn note_copy(&self) {
+        self.0.get_or_init(Box::default);
+    }
+
     pub(crate) fn note_allowed_by(&self, layer: &Arc<Settings>) {
         if let Some(mut layers) = self.layers()
             && !contains(&layers, layer)

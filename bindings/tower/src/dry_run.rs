@@ -1,7 +1,6 @@
 //! What a dry run reports: the requests that it would deny, and counters that it shares with an enforcing limit.
 
 use crate::attached::Attached;
-use crate::key::RequestKey;
 use crate::settings::Chosen;
 use crate::warning::Warned;
 use http::request::Parts;
@@ -56,12 +55,9 @@ fn route_of(parts: &Parts) -> &str {
     parts.uri.path()
 }
 
-/// Warns if a limit and an outer one take from one counter, and only one of them is a dry run. It records the key for
-/// the limits further in.
+/// Warns if a limit and an outer one take from one counter, and only one of them is a dry run.
 #[cold]
-pub(crate) fn warn_of_shared_counters(inner: &mut Attached, key: Option<&RequestKey>) {
-    inner.fingerprint = key.map_or(0, RequestKey::fingerprint);
-    let inner = &*inner;
+pub(crate) fn warn_of_shared_counters(inner: &Attached) {
     for outer in inner.outer_limits().filter(|outer| outer.settings.dry_run != inner.settings.dry_run) {
         let dry = if inner.settings.dry_run { inner } else { outer };
         let warned = &dry.settings.dry_run_reports.warned_of_counters;

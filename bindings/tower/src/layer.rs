@@ -5,11 +5,12 @@ use crate::key::KeyFrom;
 use crate::limited::Limited;
 use crate::service::RateLimit;
 use crate::settings::{BoxError, CostSource, Limit, Picked, Refund, Settings};
+use crate::settlement::Settlement;
 #[cfg(feature = "shared")]
 use crate::shared::SharedLimited;
 use bytes::Bytes;
 use http::request::Parts;
-use http::{Response, StatusCode};
+use http::{Extensions, Response, StatusCode};
 #[cfg(feature = "shared")]
 use ratelimit_any::{Handle, OpenError};
 #[cfg(feature = "shared")]
@@ -154,7 +155,8 @@ impl RateLimitLayer {
         self.cost_or_free(move |parts| function(parts).get())
     }
 
-    /// Computes each request's cost in permits with a function. A request that costs 0 is not limited.
+    /// Computes each request's cost in permits with a function. A request that costs 0 is not limited, until a
+    /// handler has [settled](Settlement::settle) such a request at a higher cost.
     #[must_use]
     pub fn cost_or_free(self, function: impl Fn(&Parts) -> u32 + Send + Sync + 'static) -> RateLimitLayer {
         self.set_callback(|settings| settings.cost = CostSource::Function(Arc::new(function)))
@@ -248,6 +250,27 @@ impl RateLimitLayer {
     #[must_use]
     pub fn refund_statuses(self, statuses: Statuses) -> RateLimitLayer {
         self.set(|settings| settings.refund = Some(Refund::Statuses(statuses)))
+    }
+
+    /// Returns the object that settles, refunds or resets what this layer has charged the request with these
+    /// extensions. Call it inside the layer, on any clone of it, also one with other options.
+    ///
+    /// ```
+    /// use axum::{Router, extract::State, http::Extensions, routing::post};
+    /// use ratelimit_tower::{KeyFrom, Limited, Limiter, RateLimitLayer};
+    ///
+    /// async fn query(State(rows): State<RateLimitLayer>, extensions: Extensions) {
+    ///     rows.settlement(&extensions).settle(3_000).await;
+    /// }
+    ///
+    /// let limited = Limited::new("10000/hour".parse::<Limiter>()?, &Default::default())?;
+    /// let rows = RateLimitLayer::new(limited, KeyFrom::ip(&Default::default())?).cost(1_000)?;
+    /// let app: Router = Router::new().route("/query", post(query)).layer(rows.clone()).with_state(rows);
+    /// # Ok::<(), ratelimit_tower::Error>(())
+    /// ```
+    #[must_use]
+    pub fn settlement(&self, request: &Extensions) -> Settlement {
+        Settlement::new(&self.0, request)
     }
 }
 

@@ -2,7 +2,7 @@
 //! limit answers it as CORS.
 
 use crate::attached::Attached;
-use crate::charge::{Charge, follow, skip};
+use crate::charge::{Charge, deny_free, follow, skip};
 use crate::key::RequestKey;
 use crate::settings::{Chosen, Picked, Settings};
 use http::header::{
@@ -64,8 +64,9 @@ pub(crate) async fn decide(settings: &Arc<Settings>, parts: &Parts, outer: Optio
     }
 }
 
-/// Returns the limit, the key and the decision of a preflight, or `None` if it is free.
-async fn check_rate(settings: &Settings, parts: &Parts) -> Option<(Picked, RequestKey, Decision)> {
+/// Returns the limit, the key and the decision of a preflight, or `None` if it is free and leaves no trace. One that
+/// costs 0 has no decision, but its handler can still settle it.
+async fn check_rate(settings: &Settings, parts: &Parts) -> Option<(Picked, RequestKey, Option<Decision>)> {
     let (picked, own_key) = limit_and_key(settings, parts).await?;
     let limit = settings.picked(&picked)?;
     // An increment function cannot refund.
@@ -73,11 +74,14 @@ async fn check_rate(settings: &Settings, parts: &Parts) -> Option<(Picked, Reque
         return None;
     }
     if let Some(ban) = ban(limit, &own_key).await {
-        return Some((picked, own_key, ban));
+        return Some((picked, own_key, Some(ban)));
     }
-    let cost = catch_unwind(AssertUnwindSafe(|| settings.cost(Some(parts)))).ok().flatten()?;
+    let cost = catch_unwind(AssertUnwindSafe(|| settings.cost(Some(parts)))).ok()?;
     let key = key_of(&own_key);
-    let decision = check_without_lockout(limit, &key, cost.get().into()).await?;
+    let decision = match cost {
+        Some(cost) => Some(check_without_lockout(limit, &key, cost.get().into()).await?),
+        None => deny_free(settings, limit, &key).await,
+    };
     Some((picked, key, decision))
 }
 
@@ -98,13 +102,7 @@ async fn ban(limit: Chosen<'_>, key: &RequestKey) -> Option<Decision> {
     if limit.member().has_lockout() {
         return None;
     }
-    let decision = match limit {
-        Chosen::Memory(limited) => limited.limiter().peek(key),
-        #[cfg(feature = "shared")]
-        Chosen::Shared(limited) => limited.peek(key).await?,
-        #[cfg(feature = "shared")]
-        Chosen::Concurrency(_) => return None,
-    };
+    let decision = limit.peek(key).await?;
     decision.blocked.then_some(decision)
 }
 
@@ -134,14 +132,17 @@ pub(crate) fn charge(
     settings: &Arc<Settings>,
     picked: Picked,
     key: RequestKey,
-    decision: Decision,
+    decision: Option<Decision>,
     outer: Option<Arc<Attached>>,
 ) -> Charge {
     // The request that follows may have a row already, or a user with a larger plan.
-    if decision.kind == Kind::Saturated || (decision.kind == Kind::ExceedsLimit && settings.has_plans()) {
+    let kind = decision.map(|decision| decision.kind);
+    if kind == Some(Kind::Saturated) || (kind == Some(Kind::ExceedsLimit) && settings.has_plans()) {
         return skip(settings, Picked::None, outer);
     }
-    Charge { is_preflight: true, ..follow(settings, picked, Some(key), Some(decision), None, outer) }
+    let mut attached = Attached::new(settings, picked, Some(key), decision, outer);
+    attached.is_preflight = true;
+    follow(attached, None)
 }
 
 /// Returns the response to a preflight over the limit. After a 429, the browser would not send its request.

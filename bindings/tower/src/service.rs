@@ -2,7 +2,8 @@
 
 use crate::attached::Attached;
 use crate::body::RefusalBody;
-use crate::charge::{Charge, PendingRefund, decide, decide_async, denial_response, error_response, skip};
+use crate::charge::{Charge, decide, decide_async, denial_response, error_response, skip};
+use crate::correction::PendingChange;
 use crate::key::BoxFuture;
 use crate::preflight;
 use crate::settings::{Picked, Settings};
@@ -185,7 +186,7 @@ pin_project! {
     enum State<F, B, E> {
         Deciding { later: BoxFuture<'static, State<F, B, E>> },
         Passing { #[pin] inner: F, charge: Charge },
-        Refunding { refund: PendingRefund, response: Option<Response<B>> },
+        Refunding { refund: PendingChange, response: Option<Response<B>> },
         Denied { response: Option<Response<B>> },
     }
 }
@@ -212,7 +213,7 @@ impl<F: Future<Output = Result<Response<B>, E>>, B, E> State<F, B, E> {
         if let Projected::Passing { inner, charge } = self.as_mut().project() {
             result = inner.poll(context);
             if let Poll::Ready(Ok(response)) = &mut result
-                && let Some(refund) = charge.settle(response)
+                && let Some(refund) = charge.conclude(response)
             {
                 self.hold(refund, &mut result, context);
             }
@@ -226,7 +227,7 @@ impl<F: Future<Output = Result<Response<B>, E>>, B, E> State<F, B, E> {
     #[cold]
     fn hold(
         mut self: Pin<&mut Self>,
-        refund: PendingRefund,
+        refund: PendingChange,
         result: &mut Poll<Result<Response<B>, E>>,
         context: &mut Context<'_>,
     ) {

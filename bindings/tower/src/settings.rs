@@ -19,6 +19,7 @@ use ratelimit_core::http::{OnMissingKey, Outcome, Statuses, Terms, missing_heade
 use std::num::NonZeroU32;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 const MISSING_KEY: &str = "missing_key: a request for which the key function returns None is not limited; set \
     on_missing_key to Deny if such requests must not pass, or to Allow if they may";
@@ -34,9 +35,13 @@ type RefundIf = dyn Fn(StatusCode) -> bool + Send + Sync;
 
 #[derive(Clone)]
 pub(crate) struct Settings {
+    /// Shared with the layers that are derived from this one by setting an option.
+    identity: Arc<()>,
     limit: Limit,
     pub(crate) key: KeyFrom,
     pub(crate) cost: CostSource,
+    /// Raised when a handler settles an estimate of 0 at more. A request that costs 0 then needs a permit left.
+    pub(crate) estimates_zero: Flag,
     pub(crate) skip: Option<Arc<Skip>>,
     pub(crate) dry_run: bool,
     pub(crate) dry_run_reports: DryRun,
@@ -54,6 +59,26 @@ pub(crate) struct Settings {
     warned_of_view: Warned,
     /// Whether any callback must run before a request is checked.
     pub(crate) has_callbacks: bool,
+}
+
+/// Something that a layer learns from its requests. A clone, which has other options, starts anew.
+#[derive(Default)]
+pub(crate) struct Flag(AtomicBool);
+
+impl Clone for Flag {
+    fn clone(&self) -> Flag {
+        Flag::default()
+    }
+}
+
+impl Flag {
+    pub(crate) fn is_raised(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn raise(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
 }
 
 #[derive(Clone)]
@@ -130,6 +155,17 @@ impl<'a> Chosen<'a> {
         }
     }
 
+    /// Returns the decision that a check would make, or `None` if the store cannot tell.
+    pub(crate) async fn peek(self, key: &RequestKey) -> Option<Decision> {
+        match self {
+            Chosen::Memory(limited) => Some(limited.limiter().peek(key)),
+            #[cfg(feature = "shared")]
+            Chosen::Shared(limited) => limited.peek(key).await,
+            #[cfg(feature = "shared")]
+            Chosen::Concurrency(_) => None,
+        }
+    }
+
     /// Returns whether both are known to share their counters.
     pub(crate) fn shares_counters(self, other: Chosen<'_>) -> bool {
         self.member().shares_counts_with(&other.member())
@@ -170,9 +206,11 @@ impl Settings {
                 Limit::Chosen(_) => true,
             };
         Settings {
+            identity: Arc::default(),
             limit,
             key,
             cost: CostSource::Fixed(NonZeroU32::MIN),
+            estimates_zero: Flag::default(),
             skip: None,
             dry_run: false,
             dry_run_reports: DryRun::default(),
@@ -189,6 +227,11 @@ impl Settings {
             warned_of_view: Warned::default(),
             has_callbacks,
         }
+    }
+
+    /// Returns whether both come from one call of a constructor, and so have the same key and limit.
+    pub(crate) fn is_same(&self, other: &Settings) -> bool {
+        Arc::ptr_eq(&self.identity, &other.identity)
     }
 
     /// Returns whether a request is a preflight that counts under a key of its own.

@@ -1,13 +1,13 @@
 //! Limits that several processes share.
 
-use crate::charge::PendingRefund;
+use crate::correction::{Author, Change, PendingChange};
 use crate::key::RequestKey;
 use crate::limited::terms_of;
 use crate::preflight::forget_if_idle;
-use crate::warning::{Warned, warn};
+use crate::warning::Warned;
 use ratelimit_any::{CallError, Handle, Pending};
 use ratelimit_core::driver::{Capabilities, Member};
-use ratelimit_core::http::{Outcome, Terms, TermsOptions};
+use ratelimit_core::http::{Terms, TermsOptions};
 use ratelimit_core::{AsKey, Decision, Error, Field};
 use std::fmt;
 use std::num::NonZeroU32;
@@ -16,6 +16,8 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 const NO_RUNTIME: &str = "refund_failed: a refund to a store needs a task of its own; run the server on tokio";
+const ONLY_COUNTS: &str = "ignored_option: settle, refund and reset have no effect, because the store is an increment \
+    function; use a built-in store";
 
 /// A [`Handle`] with its [`Terms`]: the policy names and headers that responses show. Clones share the limiter.
 #[derive(Clone)]
@@ -28,7 +30,16 @@ struct Inner {
     is_in_memory: bool,
     caps_keys: bool,
     options: Arc<TermsOptions>,
-    warned_of_runtime: Arc<Warned>,
+    warned: Arc<Warnings>,
+}
+
+/// Each is logged once for a limit and its views.
+#[derive(Default)]
+struct Warnings {
+    of_runtime: Warned,
+    of_increment: Warned,
+    of_refund: Warned,
+    of_reset: Warned,
 }
 
 impl SharedLimited {
@@ -52,7 +63,7 @@ impl SharedLimited {
             caps_keys: handle.caps_keys(),
             handle,
             options: Arc::new(options),
-            warned_of_runtime: Arc::default(),
+            warned: Arc::default(),
         })))
     }
 
@@ -73,7 +84,7 @@ impl SharedLimited {
             is_in_memory: self.0.is_in_memory,
             caps_keys: self.0.caps_keys,
             options: Arc::clone(&self.0.options),
-            warned_of_runtime: Arc::clone(&self.0.warned_of_runtime),
+            warned: Arc::clone(&self.0.warned),
         })))
     }
 
@@ -111,6 +122,10 @@ impl SharedLimited {
         self.0.handle.check_cost(key, cost.get().into()).wait().unwrap_or_default()
     }
 
+    pub(crate) fn caps_keys(&self) -> bool {
+        self.0.caps_keys
+    }
+
     pub(crate) fn is_in_memory(&self) -> bool {
         self.0.is_in_memory
     }
@@ -120,34 +135,30 @@ impl SharedLimited {
         self.0.only_counts
     }
 
-    /// Refunds or rolls back permits. It starts immediately, and finishes in the background.
+    /// Changes a request's charge. It starts immediately, and finishes in the background.
     ///
-    /// With an enforced lockout, returns what the response must wait for, which ends by the deadline. Otherwise the
-    /// client's next request could reach another process before the refund, be denied, and start the lockout.
-    pub(crate) fn refund(
+    /// Returns what a handler can await, or with an enforced lockout what the response must wait for, which ends by the
+    /// deadline. Otherwise the client's next request could reach another process before the refund, be denied, and
+    /// start the lockout.
+    pub(crate) fn apply(
         &self,
         key: &RequestKey,
-        decision: &Decision,
-        outcome: Outcome,
+        change: Change<'_>,
+        author: Author,
         is_dry_run: bool,
-    ) -> Option<PendingRefund> {
+    ) -> Option<PendingChange> {
         if self.only_counts() {
+            if author == Author::Handler {
+                self.0.warned.of_increment.warn(ONLY_COUNTS);
+            }
             return None;
         }
-        self.finish(self.release(key, decision, outcome), || !is_dry_run && self.has_lockout())
+        self.finish(self.start(key, change), || author == Author::Handler || (!is_dry_run && self.has_lockout()))
     }
 
-    /// Refunds or rolls back a preflight. If the store caps its keys, the response waits until the key's place is free.
-    pub(crate) fn refund_preflight(
-        &self,
-        key: &RequestKey,
-        decision: &Decision,
-        outcome: Outcome,
-    ) -> Option<PendingRefund> {
-        if !self.0.caps_keys {
-            return self.refund(key, decision, outcome, false);
-        }
-        let release = self.release(key, decision, outcome);
+    /// Refunds or rolls back a preflight in a store that caps its keys. The caller waits until the key's place is free.
+    pub(crate) fn apply_and_vacate(&self, key: &RequestKey, change: Change<'_>) -> Option<PendingChange> {
+        let release = self.start(key, change);
         let (limited, key) = (self.clone(), key.clone());
         let refund = Box::pin(async move {
             release.await;
@@ -156,32 +167,50 @@ impl SharedLimited {
         self.finish(refund, || true)
     }
 
-    fn release(&self, key: &RequestKey, decision: &Decision, outcome: Outcome) -> PendingRefund {
-        let pending: Pending<_> = match outcome {
-            Outcome::RefusedWithin => self.0.handle.start_undo(key.as_key(), decision, None).into(),
-            _ => self.0.handle.refund(key, decision),
-        };
-        Box::pin(async {
-            if let Err(error) = pending.await {
-                warn(&format!("refund_failed: the request was not refunded: {error}"));
+    fn start(&self, key: &RequestKey, change: Change<'_>) -> PendingChange {
+        let handle = &self.0.handle;
+        match change {
+            Change::RollBack(decision) => self.watch(handle.start_undo(key.as_key(), decision, None).into(), change),
+            Change::Refund(decision) => self.watch(handle.refund(key, decision), change),
+            Change::Settle(decision, cost) => self.watch(handle.settle(key, decision, cost.into()), change),
+            Change::Charge(cost) => self.watch(handle.charge(key, cost.into()), change),
+            Change::Reset => self.watch(handle.reset(key), change),
+        }
+    }
+
+    /// Turns the error of a call into a warning. A store failure is no error: the handle reports that itself.
+    fn watch<T: Send + Unpin + 'static>(
+        &self,
+        call: Pending<Result<T, CallError>>,
+        change: Change<'_>,
+    ) -> PendingChange {
+        let warned = Arc::clone(&self.0.warned);
+        let is_reset = matches!(change, Change::Reset);
+        Box::pin(async move {
+            match call.await {
+                Ok(_) => {}
+                Err(error) if is_reset => {
+                    warned.of_reset.warn(&format!("reset_failed: the key was not reset: {error}"))
+                }
+                Err(error) => warned.of_refund.warn(&format!("refund_failed: a request keeps its cost: {error}")),
             }
         })
     }
 
-    /// Runs a refund to its end, in the background if it has to wait. Returns it if the response must wait too.
-    fn finish(&self, mut refund: PendingRefund, holds_response: impl FnOnce() -> bool) -> Option<PendingRefund> {
-        if refund.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready() {
+    /// Runs a change to its end, in the background if it has to wait. Returns it if the caller waits too.
+    fn finish(&self, mut change: PendingChange, is_awaited: impl FnOnce() -> bool) -> Option<PendingChange> {
+        if change.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready() {
             return None;
         }
-        match (tokio::runtime::Handle::try_current(), holds_response()) {
+        match (tokio::runtime::Handle::try_current(), is_awaited()) {
             (Ok(runtime), true) => {
-                // As a task, it also finishes if the response is dropped.
-                let task = runtime.spawn(refund);
+                // As a task, it also finishes if the caller stops waiting.
+                let task = runtime.spawn(change);
                 return Some(Box::pin(async { drop(task.await) }));
             }
-            (Err(_), true) => return Some(refund),
-            (Ok(runtime), false) => drop(runtime.spawn(refund)),
-            (Err(_), false) => self.0.warned_of_runtime.warn(NO_RUNTIME),
+            (Err(_), true) => return Some(change),
+            (Ok(runtime), false) => drop(runtime.spawn(change)),
+            (Err(_), false) => self.0.warned.of_runtime.warn(NO_RUNTIME),
         }
         None
     }

@@ -3,11 +3,12 @@
 use crate::is_shared;
 use axum::body::Bytes;
 use axum::http::request::Parts;
-use axum::http::{HeaderName, Response, StatusCode};
+use axum::http::{Extensions, HeaderName, Response, StatusCode};
 use ratelimit_tower::ratelimit_core::http::{AddressKey, ClientOptions, OnMissingKey, Statuses, Terms, TermsOptions};
 use ratelimit_tower::ratelimit_core::{AsKey, Decision, Error, Key, Limiter};
 use ratelimit_tower::{
-    BoxFuture, KeyFrom, Limited, RateLimit, RateLimitLayer, RefusalBody, RequestKey, ResponseFuture,
+    BoxFuture, Correction, KeyFrom, Limited, RateLimit, RateLimitLayer, RefusalBody, RequestKey, ResponseFuture,
+    Settlement,
 };
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -35,6 +36,8 @@ fn a_layer_is_made_with_every_setting() -> Result<(), Error> {
         .refund_if(|status: StatusCode| status.is_success())
         .refund_statuses(Statuses::default());
     RateLimitLayer::choose(move |_: &Parts| Some(limited.clone()), by_ip);
+    let settlement: Settlement = layer.settlement(&Extensions::new());
+    let _: [Correction; 3] = [settlement.settle(3_u32), settlement.refund(), settlement.clone().reset()];
     let _: axum::Router = axum::Router::new().layer(layer);
     Ok(())
 }
@@ -55,6 +58,9 @@ fn keys_and_bodies_are_made() {
     is_shared::<Limited>();
     is_shared::<RateLimitLayer>();
     is_shared::<RateLimit<()>>();
+    is_shared::<Settlement>();
+    fn can_be_spawned<F: Future<Output = ()> + Send + 'static>() {}
+    can_be_spawned::<Correction>();
     fn is_future<F: Future>() {}
     is_future::<ResponseFuture<std::future::Ready<Result<Response<()>, ()>>, (), ()>>();
 }

@@ -58,8 +58,8 @@ where
             charge.attached.pass_on(&mut parts.extensions);
             // A disconnect drops this future: first the handler, then the lease.
             let mut response = inner.call(Request::from_parts(parts, body)).await?;
-            charge.settle(&mut response);
-            if charge.is_preflight
+            charge.conclude(&mut response);
+            if charge.attached.is_preflight
                 && preflight::is_answered(response.status(), response.headers())
                 && let Some(lease) = lease.take()
             {
@@ -90,7 +90,7 @@ async fn acquire(
             Err(_) => return None,
         },
     };
-    Some((follow(settings, picked, key, decision, Some(parts), outer), lease))
+    Some((follow(Attached::new(settings, picked, key, decision, outer), Some(parts)), lease))
 }
 
 /// Takes a place for a preflight under a key of its own, unless it is free.
@@ -104,9 +104,11 @@ async fn acquire_for_preflight(
     {
         let key = preflight::key_of(&own_key);
         match limited.0.jobs.acquire_for_request(&key).await {
-            Ok(lease) => return (preflight::charge(settings, picked, key, *lease.decision(), outer), Some(lease)),
+            Ok(lease) => {
+                return (preflight::charge(settings, picked, key, Some(*lease.decision()), outer), Some(lease));
+            }
             Err(AcquireError::Denied(denial)) => {
-                return (preflight::charge(settings, picked, key, denial, outer), None);
+                return (preflight::charge(settings, picked, key, Some(denial), outer), None);
             }
             Err(_) => {}
         }
@@ -119,7 +121,9 @@ async fn acquire_for_preflight(
 /// Memory and the file store finish at once. The response cannot wait for a cluster: its body may not be `Send`.
 #[cold]
 fn release_preflight(charge: &Charge, lease: Lease) {
-    let (Some(Chosen::Concurrency(limited)), Some(key)) = (charge.attached.limited(), &charge.key) else { return };
+    let (Some(Chosen::Concurrency(limited)), Some(key)) = (charge.attached.limited(), &charge.attached.key) else {
+        return;
+    };
     let (handle, key) = (limited.0.jobs.handle().clone(), key.clone());
     let released = lease.release();
     let mut release = Box::pin(async move {

@@ -13,6 +13,8 @@ mod preflights;
 #[cfg(feature = "shared")]
 mod recipes;
 mod servers;
+mod settling;
+mod settling_in_stores;
 mod shared;
 mod streams;
 mod two_servers;

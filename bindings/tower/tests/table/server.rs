@@ -1,23 +1,30 @@
 //! The server for `tests/web`, whose README says what it does.
 #![allow(clippy::expect_used, clippy::panic, clippy::print_stdout, reason = "this is a part of a test")]
 
+mod handler;
+
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use http::header::{ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS};
 use http::request::Parts;
-use http::{Extensions, HeaderMap, HeaderName, HeaderValue, StatusCode};
+use http::{HeaderMap, HeaderName, StatusCode};
+use http_body_util::BodyExt;
 use ratelimit_any::{Handle, Options};
 use ratelimit_core::http::{ClientOptions, TermsOptions, TrustedProxies};
 use ratelimit_core::{Config, DEFAULT_MAX_IDENTITIES, Limiter, ManualClock, Policy};
-use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer, SharedLimited, decisions};
+use ratelimit_tower::{KeyFrom, Limited, RateLimitLayer, SharedLimited};
 use serde_json::Value;
 use std::collections::HashMap;
+use std::future::poll_fn;
 use std::net::SocketAddr;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::pin;
 use std::str::FromStr;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+use std::task::Poll;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
@@ -27,6 +34,8 @@ type Limiters = HashMap<String, Handle>;
 
 /// Notified by a handler that waits to be cancelled.
 static CANCEL: Notify = Notify::const_new();
+/// The clock of all limiters without a store.
+static CLOCK: LazyLock<ManualClock> = LazyLock::new(ManualClock::default);
 
 #[tokio::main]
 async fn main() -> Result<()> {
@@ -35,10 +44,14 @@ async fn main() -> Result<()> {
     log::set_max_level(log::LevelFilter::Info);
     let (mut app, mut limiters) = (Router::new(), Limiters::new());
     for route in routes {
-        let mut handler = any(answer).layer(from_fn(time_out));
-        for limit in route["limits"].as_array().ok_or("no limits")?.iter().rev() {
+        let mut limits = Vec::new();
+        for limit in route["limits"].as_array().ok_or("no limits")? {
             let options = limit.as_object().ok_or("no options")?;
-            handler = handler.layer(options.iter().try_fold(layer(limit, &mut limiters)?, set)?);
+            limits.push(options.iter().try_fold(layer(limit, &mut limiters)?, set)?);
+        }
+        let mut handler = any(handler::answer).with_state(limits.clone().into()).layer(from_fn(time_out));
+        for limit in limits.into_iter().rev() {
+            handler = handler.layer(limit);
         }
         app = app.route(route["path"].as_str().ok_or("no path")?, handler);
     }
@@ -98,7 +111,7 @@ fn open(limit: &Value, name: &str, policies: Vec<Policy>) -> Result<Handle> {
         return Ok(lockout_ms.into_iter().fold(options, Options::lockout_ms).open(&policies)?);
     }
     let cap = limit["max_identities"].as_u64().unwrap_or(DEFAULT_MAX_IDENTITIES);
-    let mut config = Config::stack(policies).max_identities(cap).clock(ManualClock::default());
+    let mut config = Config::stack(policies).max_identities(cap).clock(CLOCK.clone());
     config.lockout_ms = lockout_ms;
     Ok(Arc::new(Limiter::from_config(config)?).into())
 }
@@ -148,28 +161,8 @@ fn header<T: FromStr>(headers: &HeaderMap, name: &str) -> Option<T> {
     headers.get(name)?.to_str().ok()?.parse().ok()
 }
 
-async fn answer(headers: HeaderMap, extensions: Extensions) -> (StatusCode, HeaderMap, String) {
-    let mut own = HeaderMap::new();
-    match header::<String>(&headers, "x-end").as_deref() {
-        Some("cors") => _ = own.insert(ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("POST")),
-        Some("cors-headers") => _ = own.insert(ACCESS_CONTROL_ALLOW_HEADERS, HeaderValue::from_static("content-type")),
-        Some("throw") => panic!("broken"),
-        Some("timeout") => std::future::pending().await,
-        Some("cancel") => {
-            CANCEL.notify_one();
-            std::future::pending().await
-        }
-        Some("disconnect") => {
-            println!("handler waits");
-            std::future::pending().await
-        }
-        _ => {}
-    }
-    let remaining: Vec<_> = decisions(&extensions).iter().map(|decision| decision.remaining.to_string()).collect();
-    (header(&headers, "x-status").unwrap_or(StatusCode::OK), own, format!("remaining={}", remaining.join(",")))
-}
-
 async fn usage(State(limiters): State<Arc<Limiters>>, headers: HeaderMap) -> String {
+    handler::finish_calls().await;
     let mut used = Vec::new();
     for name in header::<String>(&headers, "x-limiters").unwrap_or_default().split_whitespace() {
         for key in ["ada", "bob"] {
@@ -226,12 +219,21 @@ impl Drop for EndReporter {
 async fn supervise(request: Request, next: Next) -> Response {
     match header::<String>(request.headers(), "x-end").as_deref() {
         Some("cancel") => tokio::select! {
-            response = next.run(request) => response,
+            response = recover(request, next) => response,
             () = CANCEL.notified() => StatusCode::GATEWAY_TIMEOUT.into_response(),
         },
         Some("disconnect") => {
             let _reporter = EndReporter;
-            next.run(request).await
+            recover(request, next).await
+        }
+        Some("abort") => {
+            let reporter = EndReporter;
+            // The closure keeps the reporter, and is dropped after the body that it wraps.
+            let keep = move |error| {
+                let _ = &reporter;
+                error
+            };
+            recover(request, next).await.map(|body| Body::new(body.map_err(keep)))
         }
         _ => recover(request, next).await,
     }
@@ -239,5 +241,10 @@ async fn supervise(request: Request, next: Next) -> Response {
 
 /// Answers a panic with 500. axum alone closes the connection.
 async fn recover(request: Request, next: Next) -> Response {
-    tokio::spawn(next.run(request)).await.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+    let mut response = pin!(next.run(request));
+    poll_fn(|context| {
+        let polled = catch_unwind(AssertUnwindSafe(|| response.as_mut().poll(context)));
+        polled.unwrap_or_else(|_| Poll::Ready(StatusCode::INTERNAL_SERVER_ERROR.into_response()))
+    })
+    .await
 }
