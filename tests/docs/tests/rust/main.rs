@@ -4,4 +4,6 @@
 
 mod governor;
 mod install;
+mod keys;
+mod metrics;
 mod plans;
