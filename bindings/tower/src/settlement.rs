@@ -8,7 +8,6 @@ use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use tokio::runtime;
 
 /// Corrects what one layer has charged one request. Get it from
 /// [`RateLimitLayer::settlement`](crate::RateLimitLayer::settlement). It can outlive the request, so you can move it
@@ -23,8 +22,6 @@ use tokio::runtime;
 pub struct Settlement {
     /// Outermost first.
     charges: Vec<Arc<Attached>>,
-    /// The request's runtime, which finishes the corrections that are made on a thread without one.
-    runtime: Option<runtime::Handle>,
 }
 
 impl Settlement {
@@ -32,7 +29,7 @@ impl Settlement {
         let mut charges: Vec<_> =
             Attached::all(extensions).filter(|one| one.settings.is_same(layer)).cloned().collect();
         charges.reverse();
-        Settlement { charges, runtime: runtime::Handle::try_current().ok() }
+        Settlement { charges }
     }
 
     /// Replaces the request's estimated cost with its true `cost` in permits, even if that exceeds the limit.
@@ -57,10 +54,6 @@ impl Settlement {
     }
 
     fn correct(&self, start: impl Fn(&Attached) -> Option<PendingChange>) -> Correction {
-        let _entered = match (runtime::Handle::try_current(), &self.runtime) {
-            (Err(error), Some(runtime)) if error.is_missing_context() => Some(runtime.enter()),
-            _ => None,
-        };
         Correction(self.charges.iter().filter_map(|charge| start(charge)).collect())
     }
 }
@@ -71,8 +64,8 @@ impl fmt::Debug for Settlement {
     }
 }
 
-/// A correction of a [`Settlement`] that has already started. On tokio it finishes even if you drop it, so you can make
-/// one in `Drop`. On another runtime, await it.
+/// A correction of a [`Settlement`] that has already started. It finishes even if you drop it, so you can make one in
+/// `Drop`, and on a thread without a runtime.
 ///
 /// Awaiting it waits for the store, at most for its deadline. Do that before you respond if the limiter has a lockout,
 /// or the client's next request could overtake a refund and start the lockout.
