@@ -107,7 +107,7 @@ pub unsafe extern "C" fn ratelimit_refund_or_start(
 ) -> ratelimit_status {
     let begin = |handle: &Handle, key: KeyRef<'_>, decision| handle.start(Operation::Refund { key, decision }, None);
     // SAFETY: the header requires the same.
-    unsafe { release_or_start(limiter, key, decision, DoneCallback::new(done, context), ticket, begin) }
+    unsafe { correct_or_start(limiter, key, decision, DoneCallback::new(done, context), ticket, begin) }
 }
 
 /// Rolls back a decision as ratelimit_undo does, without blocking the thread on a server or a cluster.
@@ -125,12 +125,48 @@ pub unsafe extern "C" fn ratelimit_undo_or_start(
 ) -> ratelimit_status {
     let begin = |handle: &Handle, key: KeyRef<'_>, decision| handle.start_undo(key, &decision, None);
     // SAFETY: the header requires the same.
-    unsafe { release_or_start(limiter, key, decision, DoneCallback::new(done, context), ticket, begin) }
+    unsafe { correct_or_start(limiter, key, decision, DoneCallback::new(done, context), ticket, begin) }
+}
+
+/// Settles a decision as ratelimit_settle does, at the current time and without blocking the thread on a server or a
+/// cluster. If `decision` is NULL, it charges `cost` as ratelimit_charge does, and `done` gets the charge's decision.
+///
+/// `done`, `context` and `ticket` are as for ratelimit_refund_or_start. Cancelling prevents the call of `done`, but not
+/// the settlement or the charge.
+///
+/// Fails as ratelimit_settle or ratelimit_charge does, and as ratelimit_consume_start does. Then `done` is not called.
+/// With config.increment, `done` gets the failure instead.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ratelimit_settle_or_start(
+    limiter: *mut ratelimit_limiter,
+    key: *const ratelimit_key,
+    decision: *const ratelimit_decision,
+    cost: u64,
+    done: ratelimit_consume_fn,
+    context: *mut c_void,
+    ticket: *mut u64,
+) -> ratelimit_status {
+    let callback = DoneCallback::new(done, context);
+    if !decision.is_null() {
+        let begin = |handle: &Handle, key: KeyRef<'_>, decision| handle.start_settle(key, &decision, cost, None);
+        // SAFETY: the header requires the same.
+        return unsafe { correct_or_start(limiter, key, decision, callback, ticket, begin) };
+    }
+    guarded(|| {
+        // SAFETY: the header requires a limiter, a key, and memory for a number.
+        let (store, key, ticket) = unsafe { (live(limiter)?, self::key(key)?, OutPtr::new(ticket, "ticket")?) };
+        let callback = callback.ok_or(Failure::Null { field: "done" })?;
+        let begin = || store.handle.start_charge(key, cost, None);
+        let later = move |result: Result<Decision, Failure>| callback.call(result);
+        // SAFETY: the header requires a limiter.
+        unsafe { complete_or_start([limiter], store.callbacks, ticket, begin, drop, later) }
+    })
 }
 
 /// # Safety
 /// As for [`ratelimit_refund_or_start`].
-unsafe fn release_or_start<T: Send + 'static>(
+unsafe fn correct_or_start<T: Send + 'static>(
     limiter: *mut ratelimit_limiter,
     key: *const ratelimit_key,
     decision: *const ratelimit_decision,

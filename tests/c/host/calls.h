@@ -124,6 +124,12 @@ static inline void call_everything(ratelimit_limiter *limiter) {
   OK(ratelimit_check_or_start(limiter, &ada, 1, complete, &call, first, &ticket));
   EXPECT(ticket == 0 || status_of(&call) == RATELIMIT_OK);
   EXPECT(OK(ratelimit_remaining(limiter, &ada, RATELIMIT_NOW, &permits)) && permits == LIMIT - 7);
+  OK(ratelimit_check(limiter, &ada, 5, RATELIMIT_NOW, first));
+  OK(ratelimit_settle_or_start(limiter, &ada, first, 2, complete, &call, &ticket));
+  EXPECT(ticket == 0 || status_of(&call) == RATELIMIT_OK);
+  OK(ratelimit_settle_or_start(limiter, &ada, NULL, 20, complete, &call, &ticket));
+  EXPECT(ticket == 0 || status_of(&call) == RATELIMIT_OK);
+  EXPECT(OK(ratelimit_remaining(limiter, &ada, RATELIMIT_NOW, &permits)) && permits == LIMIT - 29);
 
   OK(ratelimit_with_limits(limiter, "sliding 1/hour", 14, &view));
   EXPECT(OK(ratelimit_check(view, &ada, 1, RATELIMIT_NOW, first)) && is_kind(*first, RATELIMIT_DENIED));

@@ -21,15 +21,23 @@
 #include "descriptors.h"
 #include "leases.h"
 
-static void expect_faults_to_be_handled(void *unused) {
+static void *expect_only_faults_to_be_handled(void *unused) {
   sigset_t blocked;
-  (void)unused;
-  EXPECT(pthread_sigmask(SIG_BLOCK, NULL, &blocked) == 0 && !sigismember(&blocked, SIGSEGV));
+  EXPECT(pthread_sigmask(SIG_BLOCK, NULL, &blocked) == 0);
+  EXPECT(!sigismember(&blocked, SIGSEGV) && sigismember(&blocked, SIGTERM));
+  return unused;
+}
+
+/* A thread that a callback starts inherits the mask. */
+static void expect_mask_in_callback(void *unused) {
+  pthread_t thread;
+  expect_only_faults_to_be_handled(unused);
+  EXPECT(pthread_create(&thread, NULL, expect_only_faults_to_be_handled, NULL) == 0 && pthread_join(thread, NULL) == 0);
 }
 
 static void blocks_signals_to_wait_for_them(void) {
   ratelimit_limiter *limiter = open_limiter("host");
-  completion call = {.in_callback = expect_faults_to_be_handled};
+  completion call = {.in_callback = expect_mask_in_callback};
   /* These start all kinds of threads. */
   OK(ratelimit_free(open_limiter("unused")));
   call_everything(limiter);

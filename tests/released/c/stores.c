@@ -24,6 +24,8 @@ RETURNS_STATUS(ratelimit_refund_or_start, LIMITER_AND_KEY, const ratelimit_decis
                uint64_t *);
 RETURNS_STATUS(ratelimit_undo_or_start, LIMITER_AND_KEY, const ratelimit_decision *, ratelimit_consume_fn, void *,
                uint64_t *);
+RETURNS_STATUS(ratelimit_settle_or_start, LIMITER_AND_KEY, const ratelimit_decision *, uint64_t, ratelimit_consume_fn,
+               void *, uint64_t *);
 HAS_TYPE(ratelimit_throttle_warning, const char *, const char *);
 
 /* External linkage makes the linker resolve the functions that the program does not call. */
@@ -136,6 +138,9 @@ static int opens_by_url(void) {
   uint64_t ticket = 1;
   CHECK(ratelimit_refund_or_start(limiter, &ada, &decision, done, NULL, &ticket) == RATELIMIT_OK && ticket == 0);
   CHECK(ratelimit_undo_or_start(limiter, &ada, &decision, done, NULL, &ticket) == RATELIMIT_OK && ticket == 0);
+  CHECK(ratelimit_settle_or_start(limiter, &ada, NULL, 2, done, NULL, &ticket) == RATELIMIT_OK && ticket == 0);
+  OK(ratelimit_check(limiter, &ada, 1, RATELIMIT_NOW, &decision));
+  CHECK(decision.remaining == 2);
   OK(ratelimit_free(limiter));
   return 0;
 }

@@ -115,6 +115,8 @@ fn wrong_arguments_take_and_write_nothing() {
         is_null(ratelimit_undo(limiter, &ada, null(), 0, null_mut()), "decision");
         is_null(ratelimit_undo_or_start(limiter, &ada, null(), None, null_mut(), &mut 0), "decision");
         is_null(ratelimit_refund_or_start(limiter, &ada, null(), None, null_mut(), &mut 0), "decision");
+        is_null(ratelimit_settle_or_start(limiter, &ada, null(), 1, None, null_mut(), &mut 0), "done");
+        is_null(ratelimit_settle_or_start(limiter, &ada, null(), 1, None, null_mut(), null_mut()), "ticket");
         is_null(ratelimit_shares_counters(limiter, limiter, null_mut()), "are_shared");
         is_null(ratelimit_with_limits(limiter, c"9/day".as_ptr(), 5, null_mut()), "view");
         is_null(ratelimit_with_policies(limiter, null(), 1, &mut null_mut()), "policies");
