@@ -87,6 +87,10 @@ TOOLS = {
     "faketime": Tool("libfaketime", probe="ls /usr/lib/*/faketime/libfaketimeMT.so.1"),
     "gcc-arm64": Tool("gcc-aarch64-linux-gnu libc6-dev-arm64-cross", probe="command -v aarch64-linux-gnu-gcc"),
     "go": Tool("golang-go", "go"),
+    "go-prometheus": Tool(
+        "golang-github-prometheus-client-golang-dev",
+        probe="ls -d /usr/share/gocode/src/github.com/prometheus/client_golang",
+    ),
     "go-routers": Tool(
         "golang-github-labstack-echo-dev golang-github-gin-gonic-gin-dev golang-github-go-chi-chi-dev",
         probe="cd /usr/share/gocode/src/github.com && ls -d labstack/echo gin-gonic/gin go-chi/chi",

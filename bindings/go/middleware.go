@@ -49,12 +49,36 @@ func (k Key) UndoContext(ctx context.Context, decision Decision) error {
 	return k.release(ctx, decision, true)
 }
 
-func (k Key) release(ctx context.Context, decision Decision, isUndo bool) error {
-	h := k.limiter.handle()
-	if h == nil {
-		return newError(ErrClosed)
+// SettleContext corrects the estimated cost of a decision to the true cost, as [Key.Settle] does. A round trip to the
+// store blocks only the goroutine, not an OS thread. If the context is done first, it returns the context's error, and
+// the settlement goes on, so do not repeat it.
+func (k Key) SettleContext(ctx context.Context, decision Decision, cost uint64) error {
+	if !k.limiter.mayBeRemote {
+		_, err := k.Settle(decision, cost)
+		return err
 	}
-	defer runtime.KeepAlive(h)
+	return k.settleInStore(ctx, decision.c(), cost)
+}
+
+// ChargeContext records a cost that is known only afterwards, as [Key.Charge] does. A round trip to the store blocks
+// only the goroutine, not an OS thread. If the context is done first, it returns the context's error, and the charge
+// goes on, so do not repeat it.
+func (k Key) ChargeContext(ctx context.Context, cost uint64) error {
+	if !k.limiter.mayBeRemote {
+		_, err := k.Charge(cost)
+		return err
+	}
+	return k.settleInStore(ctx, nil, cost)
+}
+
+// settleInStore settles a decision, or charges the whole cost if that is nil.
+func (k Key) settleInStore(ctx context.Context, decision *C.ratelimit_decision, cost uint64) error {
+	return k.limiter.write(ctx, func(limiter C.go_limiter, receiver C.uintptr_t) C.go_started {
+		return C.go_start_settle(limiter, text(k.text), C.size_t(len(k.text)), k.kind, decision, C.uint64_t(cost), receiver)
+	})
+}
+
+func (k Key) release(ctx context.Context, decision Decision, isUndo bool) error {
 	if !k.limiter.mayBeRemote {
 		call := Key.refund
 		if isUndo {
@@ -63,11 +87,22 @@ func (k Key) release(ctx context.Context, decision Decision, isUndo bool) error 
 		_, err := call(k, decision)
 		return err
 	}
+	return k.limiter.write(ctx, func(limiter C.go_limiter, receiver C.uintptr_t) C.go_started {
+		return C.go_release(limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), C.bool(isUndo), receiver)
+	})
+}
+
+// write starts an asynchronous call whose only result is an error, and waits for it without an OS thread.
+func (l *Limiter) write(ctx context.Context, start func(C.go_limiter, C.uintptr_t) C.go_started) error {
+	h := l.handle()
+	if h == nil {
+		return newError(ErrClosed)
+	}
+	defer runtime.KeepAlive(h)
 	results := make(chan waitResult[Decision], 1)
 	receiver := cgo.NewHandle(results)
 	defer receiver.Delete()
-	started := C.go_release(h.limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), C.bool(isUndo),
-		C.uintptr_t(receiver))
+	started := start(h.limiter, C.uintptr_t(receiver))
 	if started.ticket == 0 {
 		return takeError(started.error)
 	}

@@ -61,6 +61,8 @@ func (l *Limiter) Charge(key string, cost uint64) (Decision, error) { return l.K
 
 // Settle corrects the estimated cost of a decision to the true cost, which can be 0. Call it once per decision. It
 // returns the adjustment, which is negative if permits were released. Nothing is released into a window that has ended.
+//
+// For a decision of the middleware, call Settle on the web.Limit instead, or RefundIf can release the permits again.
 func (l *Limiter) Settle(key string, decision Decision, cost uint64) (int64, error) {
 	return l.Key(key).Settle(decision, cost)
 }
@@ -73,7 +75,8 @@ func (l *Limiter) Block(key string, duration time.Duration) (Decision, error) {
 }
 
 // Charge records a cost that is known only afterwards, even if it takes this key over its limit. The decision is
-// allowed unless the limiter has no room for the key or the limit is 0.
+// allowed unless the limiter has no room for the key or the limit is 0. With a network store, prefer
+// [Key.ChargeContext], which holds no OS thread.
 func (k Key) Charge(cost uint64) (Decision, error) {
 	return k.limiter.decide(func(limiter C.go_limiter) C.go_decided {
 		return C.go_charge(limiter, text(k.text), C.size_t(len(k.text)), k.kind, C.uint64_t(cost), k.limiter.now())
@@ -81,7 +84,8 @@ func (k Key) Charge(cost uint64) (Decision, error) {
 }
 
 // Settle corrects the estimated cost of a decision for this key to the true cost, which can be 0. Call it once per
-// decision. It returns the adjustment, which is negative if permits were released.
+// decision. It returns the adjustment, which is negative if permits were released. With a network store, prefer
+// [Key.SettleContext], which holds no OS thread.
 func (k Key) Settle(decision Decision, cost uint64) (int64, error) {
 	change, err := k.limiter.count(func(limiter C.go_limiter) C.go_counted {
 		return C.go_settle(limiter, text(k.text), C.size_t(len(k.text)), k.kind, *decision.c(), C.uint64_t(cost),

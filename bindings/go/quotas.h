@@ -53,6 +53,16 @@ static inline go_started go_release(go_limiter limiter, const char *bytes, size_
   return result;
 }
 
+/* Returns the ticket of a settlement, or without a decision that of a charge, or 0 if it is done. */
+static inline go_started go_start_settle(go_limiter limiter, const char *bytes, size_t length, int32_t kind,
+                                         const ratelimit_decision *decision, uint64_t cost, uintptr_t handle) {
+  ratelimit_key key = {bytes, length, kind};
+  go_started result = {0};
+  result.error = go_failed(
+      ratelimit_settle_or_start(POINTER(limiter), &key, decision, cost, go_done, (void *)handle, &result.ticket));
+  return result;
+}
+
 static inline bool go_shares_counters(go_limiter limiter, go_limiter other) {
   bool are_shared = false;
   return ratelimit_shares_counters(POINTER(limiter), POINTER(other), &are_shared) == RATELIMIT_OK && are_shared;

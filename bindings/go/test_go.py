@@ -26,6 +26,7 @@ ROUTERS = {
     "github.com/gin-gonic/gin": "golang-github-gin-gonic-gin-dev",
     "github.com/go-chi/chi": "golang-github-go-chi-chi-dev",
 }
+PROMETHEUS = {"github.com/prometheus/client_golang": "golang-github-prometheus-client-golang-dev"}
 # A name that no server has. Git reads a folder instead.
 URL = "git.invalid/team/ratelimit"
 ENVIRONMENT = {
@@ -41,6 +42,7 @@ WITH_CGO = {"CGO_ENABLED": "1", "CC": "cc"}
 # What the examples of the page need beside it.
 AROUND = """
 func createReport(w http.ResponseWriter, r *http.Request) {}
+func askModel(r *http.Request) (reply string, tokens uint64) { return "hello", 512 }
 """
 
 
@@ -112,20 +114,29 @@ class GoModule(unittest.TestCase):
             # Without a cached result, which does not know the library.
             print(run("go", "test", "-count=1", "./...", RATELIMIT_TEST_POSTGRES=url))
 
-    def test_routes_are_limited_under_echo_gin_and_chi(self) -> None:
-        if missing := [package for path, package in ROUTERS.items() if not (DEBIAN_GOPATH / "src" / path).is_dir()]:
-            print(f"NOT RUN: the tests with Echo, gin and chi, which need Debian's {' '.join(missing)}")
-            self.skipTest("a router is missing")
+    def run_with_debian_packages(self, name: str, packages: dict[str, str], *examples: Path) -> None:
+        """Runs the tests in a folder of testdata, with these examples beside them."""
+        if missing := [package for path, package in packages.items() if not (DEBIAN_GOPATH / "src" / path).is_dir()]:
+            print(f"NOT RUN: the tests in testdata/{name}, which need Debian's {' '.join(missing)}")
+            self.skipTest("a package is missing")
         # Debian's sources build only in GOPATH mode. There, the module's go.mod lets imports such as echo/v4 resolve.
         gopath = Path(tempfile.mkdtemp(prefix="ratelimit-go-")).resolve()
         self.addCleanup(shutil.rmtree, gopath)
         module = shutil.copytree(HERE, gopath / "src/ratelimit")
-        tests = (module / "testdata/routers").rename(module / "routers")
+        tests = (module / "testdata" / name).rename(module / name)
+        for example in examples:
+            shutil.copy(example, tests)
         # With -trimpath, the build cache does not depend on the temporary directory.
         more = {"GO111MODULE": "off", "GOFLAGS": "-trimpath", "GOPATH": f"{gopath}{os.pathsep}{DEBIAN_GOPATH}"}
         # The cache key omits pkg-config's output, so without this flag Go may link another checkout's library.
         more["CGO_LDFLAGS"] = f"-L{PREFIX}/lib"
         print(run("go", "test", "-count=1", cwd=tests, **more))
+
+    def test_routes_are_limited_under_echo_gin_and_chi(self) -> None:
+        self.run_with_debian_packages("routers", ROUTERS)
+
+    def test_the_metrics_example_reports_to_prometheus(self) -> None:
+        self.run_with_debian_packages("metrics", PROMETHEUS, ROOT / "examples/metrics/prometheus.go")
 
     def test_a_program_uses_the_module_in_a_folder(self) -> None:
         [first, *_] = programs(manual.page("docs/languages/go.md"))

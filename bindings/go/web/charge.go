@@ -7,15 +7,27 @@ import (
 	"ratelimit"
 )
 
-// charge is one limit's decision, with what is needed to refund it.
+// state says what can still happen to the permits of a request.
+type state uint8
+
+const (
+	// held permits can be refunded, rolled back or settled.
+	held state = iota
+	// refunded means that the response's status has released the permits. The handler can still settle the request.
+	refunded
+	// final follows the handler's first Settle, Refund or Reset, and a denial by this limit or an inner one.
+	final
+)
+
+// charge is one limit's decision, with what is needed to refund or settle it.
 type charge struct {
 	limit    *Limit
 	limiter  *ratelimit.Limiter
 	key      ratelimit.Key
 	decision ratelimit.Decision
 	// shown is the decision as the headers report it.
-	shown      ratelimit.Decision
-	isRefunded bool
+	shown ratelimit.Decision
+	state state
 	// isPreflight is whether the key is that of the client's preflights.
 	isPreflight bool
 	// awaitedCORS are the headers that outer code had not set for a preflight, and isAnswered is true once inner code
@@ -42,12 +54,12 @@ func (c *charge) rollBack(ctx context.Context, decision ratelimit.Decision) erro
 // refundIf releases the request's permits if the test passes. It recovers from a panic in the test, or from a limiter
 // that has since been closed, so that neither breaks the response.
 func (c *charge) refundIf(test func(status int) bool, status int, release func(context.Context, ratelimit.Decision) error) {
-	if c.isRefunded || !c.decision.Allowed() {
+	if c.state != held || !c.decision.Allowed() {
 		return
 	}
 	defer c.recoverRefund()
 	if test(status) {
-		c.isRefunded = true
+		c.state = refunded
 		// The response waits for the store, or the client's next request could reach another process first.
 		if err := release(context.Background(), c.decision); err != nil {
 			panic(err)
@@ -57,6 +69,9 @@ func (c *charge) refundIf(test func(status int) bool, status int, release func(c
 		}
 	}
 }
+
+// anyStatus is the test of a refund that does not depend on the status.
+func anyStatus(int) bool { return true }
 
 // recoverRefund, when deferred, turns a panic into a warning.
 func (c *charge) recoverRefund() {
@@ -81,15 +96,15 @@ const unknownStatus = -1
 // revokeRefund charges refunded permits again, unless the final status is known and deserves the refund too.
 func (c *charge) revokeRefund(status int) {
 	// A limit that failed open took nothing.
-	if !c.isRefunded || c.decision.DecidedBy() == ratelimit.DecidedByNobody {
+	if c.state != refunded || c.decision.DecidedBy() == ratelimit.DecidedByNobody {
 		return
 	}
 	if status != unknownStatus && c.deservesRefund(status) {
 		return
 	}
-	c.isRefunded = false
+	c.state = held
 	// Unlike a check, a charge counts even if other requests have taken the permits since the refund.
-	if _, err := c.key.Charge(uint64(c.decision.Cost)); err != nil {
+	if err := c.key.ChargeContext(context.Background(), uint64(c.decision.Cost)); err != nil {
 		c.limit.warn("failed: a request is not limited: " + err.Error())
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // maxThreads is how many OS threads of one limit may wait for the store. The C library has no asynchronous peek, usage
-// or reset, and without a bound a flood of preflights could exhaust the threads of the process.
+// or reset, and without a bound a flood of requests could exhaust the threads of the process.
 const maxThreads = 64
 
 // countsApart returns whether a request is a preflight that counts under a key of its own.
@@ -20,7 +20,11 @@ func (l *Limit) countsApart(r *http.Request) bool {
 //
 // Anyone can forge a preflight, so each counts, and is refunded if code inside the limit answers it as CORS.
 func (l *Limit) decidePreflight(w http.ResponseWriter, r *http.Request, e *exchange) bool {
-	decided := l.checkPreflight(r, e)
+	decided, free := l.checkPreflight(r, e)
+	if free != nil {
+		e.addFree(*free)
+		return true
+	}
 	if decided == nil {
 		e.add(l, nil)
 		return true
@@ -37,42 +41,54 @@ func (l *Limit) decidePreflight(w http.ResponseWriter, r *http.Request, e *excha
 	return false
 }
 
-// checkPreflight returns the charge of a preflight, or nil if it is free.
-func (l *Limit) checkPreflight(r *http.Request, e *exchange) *charge {
+// checkPreflight returns the charge of a preflight, or its pass if it costs 0, or neither if it is exempt.
+func (l *Limit) checkPreflight(r *http.Request, e *exchange) (*charge, *freePass) {
 	// The application's functions may need a user, which a preflight does not have.
 	defer func() { _ = recover() }()
 	if l.options.DryRun || l.skips(r) {
-		return nil
+		return nil, nil
 	}
 	parts, hasKey := l.findKey(r, e)
 	if !hasKey {
-		return nil
+		return nil, nil
 	}
 	limiter, err := l.view(r)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	// A ban stops preflights too. A client that is locked out must still be able to read its 429.
 	if !internal.HasLockout(limiter) {
 		own := l.options.Key.of(limiter, parts)
 		if ban, err := l.peek(own); err == nil && ban.Blocked() {
-			return &charge{limit: l, limiter: limiter, key: own, decision: ban, shown: ban}
+			return &charge{limit: l, limiter: limiter, key: own, decision: ban, shown: ban}, nil
 		}
 	}
 	cost := l.cost(r)
-	if cost == 0 {
-		return nil
+	if cost == 0 && !l.estimatesZero.Load() {
+		return nil, &freePass{limit: l, limiter: limiter, parts: parts, isPreflight: true}
 	}
-	key := limiter.Parts(append([]string{"preflight"}, parts...)...)
-	decision, err := checkWithoutLockout(key, cost)
+	key := preflightKey(limiter, parts)
+	var decision ratelimit.Decision
+	if cost == 0 {
+		decision, err = l.peek(key)
+	} else {
+		decision, err = checkWithoutLockout(key, cost)
+	}
 	if err != nil {
-		return nil
+		return nil, nil
+	}
+	if cost == 0 && decision.Allowed() {
+		return nil, &freePass{limit: l, limiter: limiter, parts: parts, isPreflight: true}
 	}
 	// The request that follows may have a row already, or a user with a larger plan.
 	if decision.Kind == ratelimit.Saturated || decision.Kind == ratelimit.ExceedsLimit && l.options.View != nil {
-		return nil
+		return nil, nil
 	}
-	return &charge{limit: l, limiter: limiter, key: key, decision: decision, shown: decision, isPreflight: true}
+	return &charge{limit: l, limiter: limiter, key: key, decision: decision, shown: decision, isPreflight: true}, nil
+}
+
+func preflightKey(limiter *ratelimit.Limiter, parts []string) ratelimit.Key {
+	return limiter.Parts(append([]string{"preflight"}, parts...)...)
 }
 
 // checkWithoutLockout checks a preflight's key. A lockout would let one burst stop a browser for long.

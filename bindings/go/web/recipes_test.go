@@ -3,8 +3,10 @@ package web_test
 // The recipes of docs/languages/go.md. tests/web/test_recipes.py checks that they are the same here.
 
 import (
+	"fmt"
 	"log"
 	"net/http"
+	"path/filepath"
 	"ratelimit"
 	"ratelimit/web"
 	"testing"
@@ -43,4 +45,45 @@ func TestTheRecipeLimitsTheSiteAndARoute(t *testing.T) {
 		}
 	}
 	t.Error("the site has no limit")
+}
+
+func askModel(r *http.Request) (reply string, tokens uint64) {
+	if r.URL.Path == "/panics" {
+		panic(http.ErrAbortHandler)
+	}
+	return "hello", 512
+}
+
+func chat(limit *web.Limit) http.Handler {
+	handle := func(w http.ResponseWriter, r *http.Request) {
+		reply, tokens := askModel(r)
+		if err := limit.Settle(r, tokens); err != nil {
+			log.Print(err)
+		}
+		fmt.Fprint(w, reply)
+	}
+	return limit.Handler(http.HandlerFunc(handle))
+}
+
+func TestTheRecipeSettlesTheTrueCost(t *testing.T) {
+	limit, limiter := limited(t, "5000/day", web.Options{Key: ada, Cost: costs(4000)})
+	server := serve(t, chat(limit))
+	expectStatuses(t, server, "POST", "/", nil, 200, 200, 429)
+	expect(t, used(t, limiter), 1024)
+
+	limiter.Clear()
+	if _, err := server.Client().Post(server.URL+"/panics", "", nil); err == nil {
+		t.Error("the handler has not panicked")
+	}
+	expect(t, used(t, limiter), 4000)
+}
+
+func TestTheRecipeSettlesInTheLocalFallback(t *testing.T) {
+	missing := ratelimit.Store("unix://"+filepath.Join(t.TempDir(), "none"), "tokens")
+	limiter := ratelimit.MustNew("sliding 5000/day", missing, ratelimit.OnStoreError(ratelimit.LocalOnError),
+		ratelimit.OnWarning(func(string) {}))
+	defer limiter.Close()
+	limit, err := web.New(limiter, web.Options{Key: ada, Cost: costs(4000)})
+	expect(t, err, nil)
+	expectStatuses(t, serve(t, chat(limit)), "POST", "/", nil, 200, 200, 429)
 }

@@ -71,6 +71,21 @@ func middleware() {
 	}
 }
 
+func corrections() {
+	limiter := rl.MustNew("sliding 9/day")
+	limit, err := web.New(limiter, web.Options{Key: web.By(func(*http.Request) string { return "ada" })})
+	if err != nil {
+		panic(err)
+	}
+	var remaining []uint32
+	for _, correct := range []func(*http.Request){func(r *http.Request) { limit.Settle(r, 4) }, limit.Refund, limit.Reset} {
+		handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { correct(r) })
+		limit.Handler(handler).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil))
+		remaining = append(remaining, limiter.Remaining("ada"))
+	}
+	expect(remaining, "[5 5 9]")
+}
+
 // A handler inside a limit keeps http.CloseNotifier, which gin's Stream needs.
 func closeNotifier() {
 	limit, err := web.New(rl.MustNew("9/day"), web.Options{RefundIf: func(status int) bool { return status >= 500 }})
@@ -95,6 +110,7 @@ func main() {
 	constants()
 	bucketViews()
 	middleware()
+	corrections()
 	closeNotifier()
 	fmt.Println("ok")
 }

@@ -42,6 +42,7 @@ var _ interface {
 	Allow() bool
 	Block(time.Duration) (rl.Decision, error)
 	Charge(uint64) (rl.Decision, error)
+	ChargeContext(context.Context, uint64) error
 	Check() rl.Decision
 	CheckContext(context.Context, uint64) (rl.Decision, error)
 	CheckCost(cost uint64) (rl.Decision, error)
@@ -53,6 +54,7 @@ var _ interface {
 	Request(uint64) rl.Request
 	Reset() bool
 	Settle(rl.Decision, uint64) (int64, error)
+	SettleContext(context.Context, rl.Decision, uint64) error
 	SharesCounter(rl.Key) bool
 	Undo(rl.Decision) uint32
 	UndoContext(context.Context, rl.Decision) error
@@ -109,6 +111,9 @@ var _ interface {
 
 var _ interface {
 	Handler(next http.Handler) http.Handler
+	Refund(*http.Request)
+	Reset(*http.Request)
+	Settle(*http.Request, uint64) error
 } = (*web.Limit)(nil)
 
 var _ func(lines []string) string = rl.HeaderKey

@@ -13,6 +13,7 @@ import (
 	"ratelimit/web"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -55,11 +56,12 @@ var (
 		"always":  func(int) bool { return true },
 		"throws":  func(int) bool { panic("broken") },
 	}
-	styles   = map[string]ratelimit.FieldStyle{"legacy": ratelimit.LegacyFields, "off": ratelimit.NoFields}
-	answers  = map[string]ratelimit.StoreErrorAnswer{
+	styles  = map[string]ratelimit.FieldStyle{"legacy": ratelimit.LegacyFields, "off": ratelimit.NoFields}
+	answers = map[string]ratelimit.StoreErrorAnswer{
 		"allow": ratelimit.AllowOnError, "deny": ratelimit.DenyOnError, "local": ratelimit.LocalOnError,
 	}
 	limiters = map[string]*ratelimit.Limiter{}
+	clockMS  atomic.Int64
 )
 
 func (l limit) limiter() *ratelimit.Limiter {
@@ -81,7 +83,7 @@ func (l limit) limiter() *ratelimit.Limiter {
 		options = append(options, ratelimit.Store(l.Store, name), ratelimit.OnStoreError(answers[l.OnStoreError]))
 		options = append(options, ratelimit.Deadline(time.Minute))
 	} else {
-		options = append(options, ratelimit.Clock(func() time.Time { return time.UnixMilli(0) }))
+		options = append(options, ratelimit.Clock(func() time.Time { return time.UnixMilli(clockMS.Load()) }))
 	}
 	limiters[l.Limiter] = ratelimit.MustNew(l.Limit, options...)
 	return limiters[l.Limiter]
@@ -137,8 +139,43 @@ func (l limit) options(limiter *ratelimit.Limiter) web.Options {
 	return options
 }
 
-func answer(w http.ResponseWriter, r *http.Request) {
-	switch r.Header.Get("x-end") {
+// limits are those of a route, outermost first.
+type limits []*web.Limit
+
+// call makes the calls that a header lists.
+func (l limits) call(r *http.Request, header string) {
+	for _, call := range strings.Split(r.Header.Get(header), ",") {
+		words := strings.Fields(call)
+		if len(words) == 0 {
+			continue
+		}
+		number := func(index int) int64 { return must(strconv.ParseInt(words[index], 10, 64)) }
+		switch words[0] {
+		case "settle":
+			if err := l[number(1)].Settle(r, uint64(number(2))); err != nil {
+				panic(err)
+			}
+		case "refund":
+			l[number(1)].Refund(r)
+		case "reset":
+			l[number(1)].Reset(r)
+		case "wait":
+			clockMS.Add(number(1))
+		case "guard":
+			// Go has no exception for a denial, so a handler that does not handle one fails as after any error.
+			if words[len(words)-1] != "caught" {
+				panic("denied")
+			}
+		default:
+			log.Fatal("unknown call: ", call)
+		}
+	}
+}
+
+func (l limits) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	l.call(r, "x-calls")
+	end := r.Header.Get("x-end")
+	switch end {
 	case "throw":
 		panic("broken")
 	case "cors":
@@ -151,9 +188,11 @@ func answer(w http.ResponseWriter, r *http.Request) {
 	case "disconnect":
 		fmt.Println("handler waits")
 		<-r.Context().Done()
+		l.call(r, "x-later-calls")
 	case "timeout":
 		<-r.Context().Done()
 		w.WriteHeader(http.StatusGatewayTimeout)
+		l.call(r, "x-later-calls")
 		return
 	}
 	if status := r.Header.Get("x-status"); status != "" {
@@ -164,6 +203,13 @@ func answer(w http.ResponseWriter, r *http.Request) {
 		remaining = append(remaining, fmt.Sprint(decision.Remaining))
 	}
 	fmt.Fprint(w, "remaining=", strings.Join(remaining, ","))
+	if end == "stream" || end == "abort" {
+		w.(http.Flusher).Flush()
+		if end == "abort" {
+			<-r.Context().Done()
+		}
+		l.call(r, "x-later-calls")
+	}
 }
 
 func usage(w http.ResponseWriter, r *http.Request) {
@@ -227,7 +273,7 @@ func recovering(next http.Handler) http.HandlerFunc {
 func reporting(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		next.ServeHTTP(w, r)
-		if r.Header.Get("x-end") == "disconnect" {
+		if end := r.Header.Get("x-end"); end == "disconnect" || end == "abort" {
 			fmt.Println("request ended")
 		}
 	}
@@ -249,13 +295,15 @@ func main() {
 		log.Fatal(err)
 	}
 	for _, route := range routes {
-		var handler http.Handler = http.HandlerFunc(answer)
+		around := make(limits, len(route.Limits))
+		var handler http.Handler = around
 		for i := len(route.Limits) - 1; i >= 0; i-- {
 			limiter := route.Limits[i].limiter()
 			if key := route.Limits[i].Blocked; key != "" {
 				must(limiter.Block(key, time.Hour))
 			}
-			handler = must(web.New(limiter, route.Limits[i].options(limiter))).Handler(handler)
+			around[i] = must(web.New(limiter, route.Limits[i].options(limiter)))
+			handler = around[i].Handler(handler)
 		}
 		http.Handle(route.Path, reporting(recovering(writingLate(timing(presetting(handler))))))
 	}
