@@ -18,7 +18,9 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
             let Some(rest) = command.strip_prefix("make ") else {
                 continue;
             };
-            let target = rest.split_whitespace().next().unwrap_or_default();
+            // `-C DIRECTORY` comes before the target.
+            let position = if rest.starts_with("-C ") { 2 } else { 0 };
+            let target = rest.split_whitespace().nth(position).unwrap_or_default();
             if !targets.contains(&target) {
                 found.push(Finding::new(&file.path, line, format!("make has no target `{target}`")));
             }
@@ -35,7 +37,7 @@ mod tests {
     fn a_target_that_is_not_there_is_found_in_code_and_in_blocks() {
         let makefile = ("Makefile", "test: tools ## Run\n\tcargo test\n");
         let rules = ("python/rules.mk", "test-web: wheel ## Run\n\tpytest\n");
-        let page = ("a.md", "Run `make test-web` or `make tset`.\n\n```console\n$ make demo LOG=x\n$ make test\n```\n");
+        let page = ("a.md", "Run `make -C x test-web` or `make tset`.\n\n```console\n$ make demo LOG=x\n$ make test\n```\n");
         let says: Vec<String> = check(&Tree::of(&[makefile, rules, page])).iter().map(ToString::to_string).collect();
         assert_eq!(says, ["a.md:3: make has no target `demo`", "a.md:1: make has no target `tset`"]);
     }
