@@ -243,7 +243,7 @@ REST = {
     "test-go": over_c(
         '"$PYTHON" bindings/go/test_go.py',
         "go pkg-config redis-server postgresql",
-        wants="go-routers",
+        wants="go-routers go-prometheus",
         linux_only=False,
     ),
     "test-web-languages": over_c(
