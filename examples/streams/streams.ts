@@ -1,55 +1,95 @@
 // An LLM gateway that streams chat completions to OpenAI's SDKs. It limits each customer's tokens per minute and per
 // month, requests per minute and open streams. docs/guides/ai.md explains it, and has the same program for FastAPI.
 //
-// It needs Express 5 and Redis. Save it as streams.mts, and run:
+// It needs Express 5, Zod 4 and Redis. Save it as streams.mts, and run:
 //     node streams.mts
 //     curl -iN 127.0.0.1:3000/v1/chat/completions --oauth2-bearer key-of-acme \
-//       --json '{"messages":[{"role":"user","content":"say a word"}],"stream":true}'
+//       --json '{"model":"any","messages":[{"role":"user","content":"say a word"}],"stream":true}'
 import { finished } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import express, { type NextFunction, type Request, type Response } from "express";
 import { type Decision, shared } from "ratelimit-rs";
 import { concurrency } from "ratelimit-rs/concurrency";
 import { rateLimit } from "ratelimit-rs/express";
+import { z } from "zod";
 
-interface Message {
-  role: string;
-  content: string;
+/** Rejects the properties that the gateway would not pass on, such as `tools`. */
+function strict<Shape extends z.ZodRawShape>(shape: Shape) {
+  // A reply that an SDK sends back has properties such as `refusal: null` and `annotations: []`.
+  const isEmpty = (value: unknown) => value === null || (Array.isArray(value) && value.length === 0);
+  const dropEmpty = (data: unknown) =>
+    data instanceof Object ? Object.fromEntries(Object.entries(data).filter(([, value]) => !isEmpty(value))) : data;
+  return z.preprocess(dropEmpty, z.strictObject(shape));
 }
 
-interface Chat {
-  messages: Message[];
-  promptTokens: number;
-  maxTokens: number;
+const Body = strict({
+  model: z.string(), // Restrict this to the models that you sell.
+  messages: z.array(strict({ role: z.enum(["system", "developer", "user", "assistant"]), content: z.string() })),
+  stream: z.literal(true),
+  stream_options: strict({ include_usage: z.boolean().default(false) }).default({ include_usage: false }),
+  temperature: z.number().min(0).max(2).exactOptional(),
+  max_completion_tokens: z.int().min(1).max(4096).exactOptional(),
+  max_tokens: z.int().min(1).max(4096).default(500), // The deprecated name
+});
+
+type ProviderBody = Omit<z.infer<typeof Body>, "max_tokens"> & { max_completion_tokens: number };
+
+/** What the gateway reads of a provider's chunk. */
+interface Chunk {
+  choices: { delta: { content?: string | null } }[];
+  usage?: { total_tokens: number } | null;
 }
 
 declare global {
   namespace Express {
     interface Request {
-      customer: { id: string; plan: string };
-      chat: Chat;
+      customer: { id: string; plan: typeof FREE };
+      chat: { body: ProviderBody; promptTokens: number; wantsUsage: boolean };
       usedTokens: number;
     }
   }
 }
 
+const FREE = { requests: 20, tokens: 5000, quota: 10_000 };
+const PAID = { requests: 600, tokens: 90_000, quota: 5_000_000 };
 // Stands in for your database.
 const CUSTOMERS = new Map([
-  ["Bearer key-of-acme", { id: "acme", plan: "sliding 5000/minute; 10000/month" }],
-  ["Bearer key-of-globex", { id: "globex", plan: "sliding 90000/minute; 5000000/month" }],
+  ["Bearer key-of-acme", { id: "acme", plan: FREE }],
+  ["Bearer key-of-globex", { id: "globex", plan: PAID }],
 ]);
 
 /** Stands in for your tokenizer. */
-function countTokens(text: string): number {
-  return text.split(/\s+/).filter(Boolean).length;
+function countTokens(parts: { content?: string | null }[]): number {
+  return parts.flatMap(({ content }) => content?.match(/\S+/g) ?? []).length;
 }
 
-/** Stands in for your provider's stream. Always pass it `maxTokens`, or a reply can cost more than was reserved. */
-async function model(chat: Chat, signal: AbortSignal): Promise<AsyncIterable<string>> {
-  async function* words(): AsyncIterable<string> {
-    for (let index = 0; index < Math.min(20, chat.maxTokens); index++) yield await sleep(100, "word ", { signal });
+/**
+ * Stands in for your provider. It replies with 20 words, and bills 100 hidden reasoning tokens too.
+ *
+ * To call OpenAI, run `npm install openai`, set `OPENAI_API_KEY`, and replace this function with:
+ *
+ *     import OpenAI from "openai";
+ *     const client = new OpenAI({ maxRetries: 0 }); // Your customers' SDKs retry.
+ *     const model = (body: ProviderBody, signal: AbortSignal) => client.chat.completions.create(body, { signal });
+ */
+async function model(body: ProviderBody, signal: AbortSignal): Promise<AsyncIterable<Chunk>> {
+  const words = Math.min(20, body.max_completion_tokens);
+  const reply = Math.min(words + 100, body.max_completion_tokens);
+  const prompt = countTokens(body.messages);
+  const created = Math.floor(Date.now() / 1000);
+  const common = { id: "chatcmpl-1", object: "chat.completion.chunk", created, model: body.model, usage: null };
+  const chunk = (delta: object, finish_reason: string | null = null) => ({
+    ...common,
+    choices: [{ index: 0, delta, finish_reason }],
+  });
+  async function* chunks(): AsyncIterable<Chunk> {
+    yield chunk({ role: "assistant", content: "" });
+    for (let index = 0; index < words; index++) yield await sleep(100, chunk({ content: "word " }), { signal });
+    yield chunk({}, reply === 120 ? "stop" : "length");
+    const usage = { prompt_tokens: prompt, completion_tokens: reply, total_tokens: prompt + reply };
+    yield { ...common, choices: [], usage };
   }
-  return words();
+  return chunks();
 }
 
 function authenticate(request: Request, response: Response, next: NextFunction): void {
@@ -62,31 +102,26 @@ function authenticate(request: Request, response: Response, next: NextFunction):
   next();
 }
 
-function isMessage(message: Message | null): boolean {
-  const roles = ["system", "developer", "user", "assistant"];
-  return typeof message?.content === "string" && roles.includes(message.role);
-}
-
 function validate(request: Request, response: Response, next: NextFunction): void {
-  const body = request.body ?? {};
-  const { max_tokens: deprecatedMax = 500, max_completion_tokens: maxTokens = deprecatedMax } = body;
-  const hasMessages = Array.isArray(body.messages) && body.messages.length >= 1 && body.messages.every(isMessage);
-  const hasMaxTokens = Number.isInteger(maxTokens) && maxTokens >= 1 && maxTokens <= 4096;
-  if (!hasMessages || !hasMaxTokens || body.stream !== true) {
-    const message = "Send text messages, with stream: true and max_tokens from 1 to 4096.";
-    response.status(422).json({ error: { message, type: "invalid_request_error" } });
+  const { data, error } = Body.safeParse(request.body);
+  if (error) {
+    response.status(422).json({ error: { message: z.prettifyError(error), type: "invalid_request_error" } });
     return;
   }
-  // Other properties are not counted, so they must not reach the model.
-  const messages: Message[] = body.messages.map(({ role, content }: Message) => ({ role, content }));
-  const promptTokens = messages.reduce((sum, { content }) => sum + countTokens(content), 0);
-  request.chat = { messages, promptTokens, maxTokens };
+  const { max_tokens, ...passedOn } = data;
+  const body = {
+    ...passedOn,
+    // Without this, a reply can cost more than was reserved. It also caps the reasoning tokens.
+    max_completion_tokens: data.max_completion_tokens ?? max_tokens,
+    stream_options: { include_usage: true },
+  };
+  request.chat = { body, promptTokens: countTokens(data.messages), wantsUsage: data.stream_options.include_usage };
   next();
 }
 
 function reasonFor({ retryAfterMs }: Decision): [code: string, message: string] {
   if (retryAfterMs === null) return ["request_too_large", "Request too large for your plan."];
-  if (retryAfterMs > 60_000) return ["insufficient_quota", "Not enough tokens left this month."];
+  if (retryAfterMs > 60_000) return ["insufficient_quota", "Not enough tokens left in your quota."];
   return ["rate_limit_exceeded", "Rate limit reached."];
 }
 
@@ -98,17 +133,18 @@ function onDenied(_request: Request, response: Response, decision: Decision): vo
 }
 
 const store = process.env.REDIS_URL ?? "redis://127.0.0.1:6379";
+// To change a number, edit the plan: editing one of these policy strings resets everybody's usage of that limiter.
+// To add a limit, create another limiter, and reserve and settle it like the quota.
 const calls = shared("sliding 20/minute", { name: "requests", store });
+const rate = shared("sliding 5000/minute", { name: "tokens", store });
+const quota = shared("10000/month", { name: "token-quota", store });
 const places = concurrency(2, { name: "streams", store });
-// To change a quota, edit the customer's plan. Editing this policy string resets everybody's usage.
-const quota = shared("sliding 5000/minute; 10000/month", { name: "tokens", store });
 
-const key = (request: Request): string => request.customer.id;
-const tokens = rateLimit((request) => quota.withLimits(request.customer.plan), {
-  key,
-  onDenied,
-  cost: ({ chat }) => chat.promptTokens + chat.maxTokens,
-});
+const byCustomer = { key: (request: Request) => request.customer.id, onDenied };
+const byEstimate = { ...byCustomer, cost: ({ chat }: Request) => chat.promptTokens + chat.body.max_completion_tokens };
+const requests = rateLimit(({ customer }) => calls.withLimits(`sliding ${customer.plan.requests}/minute`), byCustomer);
+const perMinute = rateLimit(({ customer }) => rate.withLimits(`sliding ${customer.plan.tokens}/minute`), byEstimate);
+const perMonth = rateLimit(({ customer }) => quota.withLimits(`${customer.plan.quota}/month`), byEstimate);
 
 /**
  * Replaces the estimate with the true cost when the response ends or the client leaves. The handler cannot do this:
@@ -116,13 +152,11 @@ const tokens = rateLimit((request) => quota.withLimits(request.customer.plan), {
  */
 function settleAtEnd(request: Request, response: Response, next: NextFunction): void {
   request.usedTokens = 0;
-  finished(response, () => tokens.settle(request, request.usedTokens));
+  finished(response, () => {
+    perMinute.settle(request, request.usedTokens);
+    perMonth.settle(request, request.usedTokens);
+  });
   next();
-}
-
-function event(delta: Partial<Message>, finishReason: string | null = null): string {
-  const chunk = { object: "chat.completion.chunk", choices: [{ index: 0, delta, finish_reason: finishReason }] };
-  return `data: ${JSON.stringify(chunk)}\n\n`;
 }
 
 async function complete(request: Request, response: Response): Promise<void> {
@@ -131,16 +165,18 @@ async function complete(request: Request, response: Response): Promise<void> {
   try {
     // Counted before the call, because the provider bills the prompt even if the client leaves meanwhile.
     request.usedTokens = request.chat.promptTokens;
-    const chunks = await model(request.chat, closed.signal).catch((error: unknown) => {
+    const chunks = await model(request.chat.body, closed.signal).catch((error: unknown) => {
       request.usedTokens = 0;
       throw error;
     });
-    response.type("text/event-stream").write(event({ role: "assistant" }));
-    for await (const text of chunks) {
-      request.usedTokens += countTokens(text);
-      response.write(event({ content: text }));
+    response.type("text/event-stream");
+    for await (const chunk of chunks) {
+      request.usedTokens += countTokens(chunk.choices.map(({ delta }) => delta));
+      if (chunk.usage) request.usedTokens = chunk.usage.total_tokens;
+      // The usage chunk has no choices, which breaks a client that did not ask for it.
+      if (chunk.choices.length > 0 || request.chat.wantsUsage) response.write(`data: ${JSON.stringify(chunk)}\n\n`);
     }
-    response.write(`${event({}, "stop")}data: [DONE]\n\n`);
+    response.write("data: [DONE]\n\n");
   } catch (error) {
     if (!closed.signal.aborted) throw error;
   }
@@ -151,12 +187,13 @@ const app = express();
 app.post(
   "/v1/chat/completions",
   authenticate,
-  rateLimit(calls, { key, onDenied }),
+  requests,
   express.json({ limit: "1mb" }), // The default of 100 kB is less than the largest plan allows.
   validate,
-  tokens,
+  perMinute,
+  perMonth,
   settleAtEnd, // Before the concurrency limit.
-  rateLimit(places, { key, onDenied }),
+  rateLimit(places, byCustomer),
   complete,
 );
 app.listen(Number(process.env.PORT ?? 3000), "127.0.0.1");

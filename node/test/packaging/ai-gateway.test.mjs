@@ -4,12 +4,14 @@ import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { request } from "node:http";
+import { createServer, request } from "node:http";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
+import { json, text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { isDeepStrictEqual } from "node:util";
 import { transformSync } from "esbuild";
+import OpenAI from "openai";
 import { changed, readExample } from "../support/manual.mjs";
 import { until } from "../support/programs.mjs";
 import { startRedis } from "../support/redis.mjs";
@@ -21,28 +23,33 @@ const directory = mkdtempSync(join(import.meta.dirname, "node_modules/.ai-gatewa
 after(() => rmSync(directory, { recursive: true }));
 process.setMaxListeners(0); // Each test's Redis adds a listener.
 
+const EXAMPLE = readExample("streams/streams.ts");
+
 // The words of a prompt are the model's script, and each is a token. Without "open", the script is the example's model.
+// Only the word "usage" sends a usage chunk, so other scripts cost their text.
 const MODEL = `
   import { EventEmitter, once } from "node:events";
   export const models = Object.assign(new EventEmitter(), { calls: 0 });
   async function* play(steps, signal) {
     for (const step of steps.split(" ")) {
       if (step === "fail") throw new Error("the model has failed");
-      if (step === "word") yield "word";
+      const choice = { index: 0, delta: { role: "assistant", content: "word" }, finish_reason: "stop" };
+      if (step === "word") yield { choices: [choice] };
+      if (step === "usage") yield { choices: [], usage: { total_tokens: 400 } };
       if (step !== "pause") continue;
       setImmediate(() => models.emit("paused"));
       await once(models, "resume", { signal });
     }
   }
-  async function model(chat, signal) {
+  async function model(body, signal) {
     models.calls += 1;
-    const [before, after] = chat.messages[0].content.split("open");
-    if (after === undefined) return exampleModel(chat, signal);
+    const [before, after] = body.messages[0].content.split("open");
+    if (after === undefined) return exampleModel(body, signal);
     for await (const _ of play(before, signal));
     return play(after, signal);
   }
   app.set("env", "test"); // Logs no errors.
-  export { calls, places, quota };`;
+  export { calls, places, rate, quota };`;
 
 /** Returns the body of a chat completion, with `prompt` as its message. */
 const bodyOf = ({ prompt, ...rest }) => ({
@@ -51,19 +58,26 @@ const bodyOf = ({ prompt, ...rest }) => ({
   stream: true,
   ...rest,
 });
+const codeOf = (response) => JSON.parse(response.body).error?.code;
 const wordsIn = (body) => body.split('"content":"word').length - 1;
 
 async function startGateway(context, ...redisFlags) {
   const redis = await startRedis(...redisFlags);
   context.after(() => redis.server.kill("SIGKILL"));
-  let source = changed(readExample("streams/streams.ts"), "async function model(", "async function exampleModel(");
+  return deploy(context, redis);
+}
+
+/** Starts the example on a running Redis, after replacing parts of its source. */
+async function deploy(context, redis, edits = []) {
+  let source = changed(EXAMPLE, "async function model(", "async function exampleModel(");
+  for (const [part, replacement] of edits) source = changed(source, part, replacement);
   source = changed(source, /process\.env\.REDIS_URL.*/, `"${redis.url}";`);
   source = changed(source, /app\.listen\(.*\),/, "export const server = app.listen(0,");
   // The month must not end during a test, or within a wait that the SDK would retry after.
-  source = source.replaceAll('/month"', `/month from day ${new Date().getUTCDate() < 15 ? 28 : 10}"`);
+  source = source.replaceAll(/(?<=\/month)(?=["`])/g, ` from day ${new Date().getUTCDate() < 15 ? 28 : 10}`);
   const file = join(directory, `${randomUUID()}.mjs`);
   writeFileSync(file, transformSync(addLongDeadlines(source) + MODEL, { loader: "ts" }).code);
-  const { server, models, calls, places, quota } = await import(pathToFileURL(file));
+  const { server, models, calls, places, rate, quota } = await import(pathToFileURL(file));
   if (!server.listening) await once(server, "listening");
   context.after(() => server.close().closeAllConnections());
 
@@ -85,23 +99,47 @@ async function startGateway(context, ...redisFlags) {
     await once(models, "paused");
     return Object.assign(sent, { responded });
   }
-  const used = async () => (await quota.usage("acme"))[1].used;
-  /** Waits until all requests have ended, and have cost this much. */
-  async function settlesAt(total) {
-    const read = async () => [await places.inFlight("acme"), await used()];
-    await until(read, ([inFlight, count]) => inFlight === 0 && count === total);
+  const used = async () => (await quota.usage("acme"))[0].used;
+  const usedThisMinute = async () => (await rate.usage("acme"))[0].used;
+  /** Waits until all requests have ended, and the month and the minute have these counts. */
+  async function settlesAt(month, minute = month) {
+    const read = async () => [await places.inFlight("acme"), await used(), await usedThisMinute()];
+    await until(read, (counts) => isDeepStrictEqual(counts, [0, month, minute]));
   }
   const askSdk = (body, onWait = () => {}) => chat(baseURL, "key-of-acme", bodyOf(body), onWait);
-  return { askSdk, redis, server, models, calls, places, quota, send, ask, paused, used, settlesAt };
+  return { askSdk, baseURL, redis, server, models, calls, rate, quota, send, ask, paused, used, settlesAt };
 }
 
-test("the example's request reserves 503 tokens, and costs 23", async (context) => {
+test("the example's request reserves 503 tokens, and costs 123", async (context) => {
   const { ask, settlesAt } = await startGateway(context);
   const { headers, body } = await ask({ prompt: "say a word" });
-  assert.match(headers.ratelimit, /"tokens-0";a=4497;/);
+  assert.match(headers.ratelimit, /"tokens";a=4497;.*"token-quota";a=9497;/);
   assert.equal(wordsIn(body), 20);
   assert.ok(body.endsWith("data: [DONE]\n\n"));
-  await settlesAt(23);
+  await settlesAt(123);
+});
+
+test("the provider's usage counts, also if the stream then breaks", async (context) => {
+  const { ask, settlesAt } = await startGateway(context);
+  await assert.rejects(ask({ prompt: "open word usage fail" }));
+  await settlesAt(400);
+});
+
+test("a parameter that is not passed on is rejected by name", async (context) => {
+  const { ask, used, models } = await startGateway(context);
+  const tools = [{ type: "function", function: { name: "search" } }];
+  const bodies = {
+    tools: { tools },
+    n: { n: 2 },
+    tool_calls: { messages: [{ role: "assistant", content: "a", tool_calls: tools }] },
+    include_obfuscation: { stream_options: { include_obfuscation: false } },
+  };
+  for (const [name, rest] of Object.entries(bodies)) {
+    const { status, body } = await ask({ prompt: "a", ...rest });
+    assert.equal(status, 422);
+    assert.match(JSON.parse(body).error.message, new RegExp(`Unrecognized key: "${name}"`));
+  }
+  assert.deepEqual([await used(), models.calls], [0, 0]);
 });
 
 test("a prompt above Express's default of 100 kB reaches the limit", async (context) => {
@@ -112,13 +150,13 @@ test("a prompt above Express's default of 100 kB reaches the limit", async (cont
 
 test("an invalid body costs no tokens", async (context) => {
   const { ask, used, models } = await startGateway(context);
-  const bodies = [-5, 0, 4097, 2 ** 40, 1.5, "many", null].map((value) => ({ prompt: "a", max_tokens: value }));
+  const bodies = [-5, 0, 4097, 2 ** 40, 1.5, "many"].map((value) => ({ prompt: "a", max_tokens: value }));
   bodies.push({ prompt: "a", max_completion_tokens: 4097 }, { prompt: "a", stream: undefined }, { prompt: 1 });
   for (const messages of [[], [null], "a", [{ role: "a long text", content: "a" }]]) bodies.push({ messages });
   for (const body of [...bodies, "{}", "[]", ""]) {
     const response = await ask(body);
     assert.equal(response.status, 422);
-    assert.match(JSON.parse(response.body).error.message, /stream: true/);
+    assert.equal(JSON.parse(response.body).error.type, "invalid_request_error");
   }
   assert.equal((await ask("{")).status, 400);
   assert.equal((await ask({ prompt: "a" }, "stranger")).status, 401);
@@ -175,30 +213,75 @@ test("a client that leaves while the limits wait for Redis pays no tokens", asyn
 });
 
 test("a denial costs no tokens, and calls no model", async (context) => {
-  const { ask, paused, used, settlesAt, quota, models } = await startGateway(context);
-  const codeOf = async (body) => JSON.parse((await ask(body)).body).error.code;
+  const { ask, paused, used, settlesAt, models } = await startGateway(context);
   const streams = [await paused("open pause"), await paused("open pause")];
-  assert.equal(await codeOf({ prompt: "open word" }), "rate_limit_exceeded");
+  assert.equal(codeOf(await ask({ prompt: "open word" })), "rate_limit_exceeded");
   await until(used, (count) => count === 2 * 502);
   assert.equal(models.calls, 2);
   assert.equal((await ask({ prompt: "open word" }, "globex")).status, 200);
   for (const sent of streams) sent.destroy();
   await settlesAt(4);
-
-  await quota.charge("acme", 4896);
-  assert.equal(await codeOf({ prompt: "open word", max_tokens: 99 }), "rate_limit_exceeded");
-  assert.equal((await ask({ prompt: "open word", max_tokens: 98 })).status, 200);
-  await settlesAt(4903);
 });
+
+for (const [limit, month, minute, code] of [
+  ["rate", 0, 4900, "rate_limit_exceeded"],
+  ["quota", 9900, 0, "insufficient_quota"],
+]) {
+  test(`a denial by the ${limit} costs nothing in the other token limit`, async (context) => {
+    const { ask, settlesAt, [limit]: limiter } = await startGateway(context);
+    await limiter.charge("acme", month + minute);
+    assert.equal(codeOf(await ask({ prompt: "open word", max_tokens: 99 })), code);
+    await settlesAt(month, minute);
+    assert.equal((await ask({ prompt: "open word", max_tokens: 98 })).status, 200);
+    await settlesAt(month + 3, minute + 3);
+  });
+}
 
 test("the plan and the rate apply to each customer", async (context) => {
-  const { ask, quota } = await startGateway(context);
-  await quota.charge("globex", 10_000);
+  const { ask, calls, rate, quota } = await startGateway(context);
+  await Promise.all([calls.charge("globex", 20), rate.charge("globex", 5000), quota.charge("globex", 10_000)]);
   const statuses = [];
-  for (let call = 0; call <= 20; call++) statuses.push((await ask({ prompt: "open word" }, "globex")).status);
+  for (let call = 0; call <= 20; call++) statuses.push((await ask({ prompt: "open word" })).status);
   assert.deepEqual(statuses, [...Array(20).fill(200), 429]);
-  assert.equal((await ask({ prompt: "open word" })).status, 200);
+  assert.equal((await ask({ prompt: "open word" }, "globex")).status, 200);
 });
+
+const ADD_A_LIMIT = [
+  [
+    "const requests =",
+    `const daily = shared("sliding 800/day", { name: "daily", store });
+     const perDay = rateLimit(() => daily.withLimits("sliding 800/day"), byEstimate);
+     const requests =`,
+  ],
+  ["  perMonth,\n", "  perDay,\n  perMonth,\n"],
+  ["perMonth.settle(", "perDay.settle(request, request.usedTokens); perMonth.settle("],
+];
+
+// Each request reserves and costs 400 tokens. The first is sent before the deploy, and then the versions take turns.
+for (const [change, edits, charged, expected] of [
+  ["raises the requests", [["requests: 20", "requests: 22"]], { calls: 18 }, { old: 2, new: 2 }],
+  ["raises the tokens per minute", [["tokens: 5000", "tokens: 5800"]], { rate: 4200 }, { old: 2, new: 2 }],
+  ["raises the quota", [["quota: 10_000", "quota: 10_800"]], { quota: 9200 }, { old: 2, new: 2 }],
+  ["adds a limit", ADD_A_LIMIT, { quota: 7200 }, { old: 5, new: 2 }],
+]) {
+  test(`a rolling deploy that ${change} keeps the usage and the limits`, async (context) => {
+    const old = await startGateway(context);
+    for (const [limit, cost] of Object.entries(charged)) await old[limit].charge("acme", cost);
+    const allowed = { old: 0, new: 0 };
+    async function askOnce(version, gateway) {
+      if ((await gateway.ask({ prompt: "open usage", max_tokens: 398 })).status === 200) allowed[version] += 1;
+      const cost = 400 * (allowed.old + allowed.new);
+      await gateway.settlesAt((charged.quota ?? 0) + cost, (charged.rate ?? 0) + cost);
+    }
+    await askOnce("old", old);
+    const next = await deploy(context, old.redis, edits);
+    for (let round = 0; round < 5; round++) {
+      await askOnce("old", old);
+      await askOnce("new", next);
+    }
+    assert.deepEqual(allowed, expected);
+  });
+}
 
 test("the count is exact after a restart of a persistent Redis", async (context) => {
   const persistent = ["--appendonly", "yes", "--dir", mkdtempSync(join(directory, "redis-"))];
@@ -225,13 +308,66 @@ test("the count is exact after a restart of a persistent Redis", async (context)
 
 test("OpenAI's SDK streams a reply", async (context) => {
   const { askSdk, settlesAt } = await startGateway(context);
-  const { statuses, reply } = await askSdk({ prompt: "say a word", max_completion_tokens: 2 });
-  assert.deepEqual([statuses, reply], [[200], "word word "]);
+  const { statuses, reply, finishReason } = await askSdk({ prompt: "say a word", max_completion_tokens: 2 });
+  assert.deepEqual([statuses, reply, finishReason], [[200], "word word ", "length"]);
   await settlesAt(3 + 2);
 });
 
+/** Starts OpenAI's API, whose reply has 400 reasoning tokens that only the usage chunk reports. */
+async function startProvider(context) {
+  const bodies = [];
+  const server = createServer(async (received, response) => {
+    const body = await json(received);
+    bodies.push(body);
+    const common = { id: "chatcmpl-1", object: "chat.completion.chunk", created: 1, model: body.model, usage: null };
+    const send = (chunk) => response.write(`data: ${JSON.stringify({ ...common, ...chunk })}\n\n`);
+    response.setHeader("content-type", "text/event-stream");
+    send({ choices: [{ index: 0, delta: { role: "assistant", content: "" }, finish_reason: null }] });
+    send({ choices: [{ index: 0, delta: { content: "word" }, finish_reason: null }] });
+    if (body.messages[0].content === "hang") return response.on("close", () => server.emit("hangup"));
+    send({ choices: [{ index: 0, delta: {}, finish_reason: "content_filter" }] });
+    const details = { completion_tokens_details: { reasoning_tokens: 400 } };
+    const usage = { prompt_tokens: 9, completion_tokens: 401, total_tokens: 410, ...details };
+    if (body.stream_options?.include_usage) send({ choices: [], usage });
+    response.end("data: [DONE]\n\n");
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  context.after(() => server.close().closeAllConnections());
+  return { server, bodies, baseURL: `http://127.0.0.1:${server.address().port}/v1` };
+}
+
+test("the gateway bills what a provider reports through the SDK", async (context) => {
+  const provider = await startProvider(context);
+  let realModel = EXAMPLE.match(/(?<=^ \* {5}).*/gm).join("\n");
+  realModel = changed(realModel, "const model", "const exampleModel");
+  realModel = changed(realModel, "new OpenAI({", `new OpenAI({ baseURL: "${provider.baseURL}", apiKey: "none",`);
+  const redis = await startRedis();
+  context.after(() => redis.server.kill("SIGKILL"));
+  const { baseURL, settlesAt } = await deploy(context, redis, [[/^async function exampleModel\(.*?^}/ms, realModel]]);
+  const { completions } = new OpenAI({ baseURL, apiKey: "key-of-acme" }).chat;
+  const messages = [{ role: "user", content: "say a word" }];
+  const first = await completions.stream({ model: "any", messages, temperature: 0 }).finalChatCompletion();
+  assert.deepEqual([first.choices[0].finish_reason, first.usage ?? null], ["content_filter", null]);
+  await settlesAt(410);
+  const options = { max_completion_tokens: 500, stream_options: { include_usage: true } };
+  assert.deepEqual(provider.bodies, [bodyOf({ messages, temperature: 0, ...options })]);
+
+  // The SDK's own message has more properties than the gateway passes on.
+  messages.push(first.choices[0].message);
+  const chunks = await Array.fromAsync(await completions.create(bodyOf({ messages, ...options })));
+  assert.equal(chunks.at(-1).usage.total_tokens, 410);
+  await settlesAt(2 * 410);
+
+  const hangup = once(provider.server, "hangup");
+  for await (const chunk of await completions.create(bodyOf({ prompt: "hang" }))) {
+    if (chunk.choices[0].delta.content) break;
+  }
+  await hangup;
+  await settlesAt(2 * 410 + 2);
+});
+
 for (const [reason, charged, prompt, expected, words] of [
-  ["the month and the minute are used up", 10_000, "a", "insufficient_quota", /this month/],
+  ["the month is used up", 10_000, "a", "insufficient_quota", /your quota/],
   ["the estimate exceeds a whole minute", 1, "a ".repeat(4501), "request_too_large", /too large/],
 ]) {
   test(`OpenAI's SDK fails after one request if ${reason}`, async (context) => {
@@ -243,7 +379,7 @@ for (const [reason, charged, prompt, expected, words] of [
   });
 }
 
-for (const limit of ["quota", "calls"]) {
+for (const limit of ["rate", "calls"]) {
   test(`OpenAI's SDK retries after Retry-After if the minute of ${limit} is used up`, async (context) => {
     const { askSdk, settlesAt, [limit]: limiter } = await startGateway(context);
     await limiter.charge("acme", 5000);

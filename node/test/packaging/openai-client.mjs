@@ -4,7 +4,8 @@ import OpenAI from "openai";
 
 /**
  * Streams a chat completion with the SDK's default retries. Instead of sleeping before a retry, the SDK awaits `onWait`.
- * Returns the reply or the error, the status and `Retry-After` of each response, and the SDK's waits in seconds.
+ * Returns the reply with its finish reason or the error, the status and `Retry-After` of each response, and the SDK's
+ * waits in seconds.
  */
 export async function chat(baseURL, apiKey, body, onWait) {
   const outcome = { statuses: [], retryAfters: [], waits: [] };
@@ -23,7 +24,8 @@ export async function chat(baseURL, apiKey, body, onWait) {
   try {
     const client = new OpenAI({ baseURL, apiKey, fetch: recordingFetch });
     // Unlike `create`, this helper also requires the role and the finish reason.
-    return { ...outcome, reply: await client.chat.completions.stream(body).finalContent() };
+    const [choice] = (await client.chat.completions.stream(body).finalChatCompletion()).choices;
+    return { ...outcome, reply: choice.message.content, finishReason: choice.finish_reason };
   } catch (error) {
     if (!(error instanceof OpenAI.RateLimitError)) throw error;
     return { ...outcome, code: error.code, message: error.message };

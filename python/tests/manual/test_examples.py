@@ -88,6 +88,7 @@ def test_the_python_blocks_of_a_page_are_one_program_that_runs(
 ) -> None:
     # A page may create files, whose counts must not reach the next run.
     monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(ROOT / "examples/streams")  # The guide to AI APIs imports its example.
     # A page may set the level, which this restores after the test.
     caplog.set_level("NOTSET", "ratelimit")
     program = re.sub("redis://localhost:6379", lambda _: request.getfixturevalue("redis").url, PAGES[page])

@@ -15,11 +15,18 @@ from serving import PATIENCE_S, Answer, Server, serve, until
 import ratelimit
 
 SECTION = manual.page("docs/guides/ai.md").section("Limit tokens, requests and streams")
+COMPLETIONS = manual.ROOT / "examples/streams/completions.py"
 # The month must not end during a test, or within a wait that an SDK would retry after.
 MONTH = f"month from day {28 if datetime.now(timezone.utc).day < 15 else 10}"
 
 # The words of a prompt are the model's script, and each is a token. Without "open", the script is the page's model.
+# Only the word "usage" sends a usage chunk, so other scripts cost their text.
 MODEL = """
+import asyncio
+from contextlib import asynccontextmanager
+
+from fastapi.responses import JSONResponse
+
 page_model = model
 resumed = asyncio.Event()
 
@@ -30,6 +37,10 @@ async def pause():
     resumed.clear()
 
 
+def chunk_of(text):
+    return {"choices": [{"index": 0, "delta": {"role": "assistant", "content": text}, "finish_reason": "stop"}]}
+
+
 async def play(steps):
     for step in steps:
         if step == "fail":
@@ -37,17 +48,19 @@ async def play(steps):
         if step == "pause":
             await pause()
         if step == "word":
-            yield "word"
+            yield chunk_of("word")
+        if step == "usage":
+            yield {"choices": [], "usage": {"total_tokens": 400}}
         if step == "flood":
             print("flooding", flush=True)
-            yield "x" * 50_000_000
+            yield chunk_of("x" * 50_000_000)
 
 
 @asynccontextmanager
-async def model(chat):
-    before, is_script, after = chat.messages[0].content.partition("open")
+async def model(body):
+    before, is_script, after = body["messages"][0]["content"].partition("open")
     if not is_script:
-        async with page_model(chat) as chunks:
+        async with page_model(body) as chunks:
             yield chunks
         return
     async for _ in play(before.split()):
@@ -65,8 +78,8 @@ async def resume(request):
 
 # A reset from another process would not clear this one's deny cache.
 async def reset(request):
-    await quota.areset("acme")
-    await calls.limiter.areset("acme")
+    await rate.areset("acme")
+    await calls.areset("acme")
     return JSONResponse(None)
 
 
@@ -85,7 +98,8 @@ class Gateway:
 
     def __init__(self, server: Server, redis: redis_server.Server) -> None:
         self.server = server
-        self.quota = ratelimit.shared(f"sliding 5000/minute; 10000/{MONTH}", name="tokens", store=redis.url)
+        self.rate = ratelimit.shared("sliding 5000/minute", name="tokens", store=redis.url)
+        self.quota = ratelimit.shared(f"10000/{MONTH}", name="token-quota", store=redis.url)
         self.calls = ratelimit.shared("sliding 20/minute", name="requests", store=redis.url)
         self.places = ratelimit.Concurrency(2, name="streams", store=redis.url)
 
@@ -110,7 +124,10 @@ class Gateway:
             yield connection
 
     def used(self) -> int:
-        return self.quota.usage("acme")[1].used
+        return self.quota.usage("acme")[0].used
+
+    def used_this_minute(self) -> int:
+        return self.rate.usage("acme")[0].used
 
     def settled(self) -> int:
         """Returns the count once all requests have ended. A request settles before it releases its place."""
@@ -119,8 +136,11 @@ class Gateway:
 
 
 @contextmanager
-def running(redis: redis_server.Server, folder: Path, code: str) -> Iterator[Gateway]:
+def running(redis: redis_server.Server, folder: Path, code: str, completions: str | None = None) -> Iterator[Gateway]:
+    """Runs `code` as main.py, beside the example completions.py or its replacement."""
     code = code.replace('/month"', f'/{MONTH}"')
+    folder.mkdir(exist_ok=True)
+    (folder / COMPLETIONS.name).write_text(completions or COMPLETIONS.read_text())
     (folder / "main.py").write_text(code.replace("redis://localhost:6379", redis.url))
     with serve(["uvicorn", "--port", "PORT", "main:app"], folder=folder) as server:
         yield Gateway(server, redis)

@@ -36,18 +36,38 @@ def gateway(own_redis: redis_server.Server, tmp_path: Path) -> Iterator[Gateway]
 
 
 @pytest.mark.skipif(not shutil.which("curl"), reason="NOT RUN: needs curl")
-def test_the_pages_request_reserves_503_tokens_and_costs_23(gateway: Gateway) -> None:
+def test_the_pages_request_reserves_503_tokens_and_costs_123(gateway: Gateway) -> None:
     command = SECTION.block("sh").replace("\\\n", "").replace(":8000", f":{gateway.server.port}")
     output = subprocess.check_output([*shlex.split(command), "--silent", "--noproxy", "*"], text=True)
-    assert re.search(r'"tokens-0";a=4497;', output), output
+    assert re.search(r'"tokens";a=4497;.*"quota";a=9497;', output, re.DOTALL), output
     assert output.count('"word "') == 20
     assert output.endswith("data: [DONE]\n\n")
-    assert gateway.settled() == 23
+    assert (gateway.settled(), gateway.used_this_minute()) == (123, 123)
+
+
+def test_the_providers_usage_counts_also_if_the_stream_then_breaks(gateway: Gateway) -> None:
+    with pytest.raises(http.client.IncompleteRead):
+        gateway.ask(body_of("open word usage fail"))
+    assert (gateway.settled(), gateway.used_this_minute()) == (400, 400)
+
+
+def test_a_parameter_that_is_not_passed_on_is_rejected_by_name(gateway: Gateway) -> None:
+    tools = [{"type": "function", "function": {"name": "search"}}]
+    bodies = {
+        "tools": body_of("a", tools=tools),
+        "n": body_of("a", n=2),
+        "tool_calls": body_of("a", messages=[{"role": "assistant", "content": "a", "tool_calls": tools}]),
+        "include_obfuscation": body_of("a", stream_options={"include_obfuscation": False}),
+    }
+    for name, body in bodies.items():
+        answer = gateway.ask(body)
+        assert (answer.status, json.loads(answer.body)["detail"][0]["loc"][-1]) == (422, name)
+    assert (gateway.settled(), gateway.used_this_minute()) == (0, 0)
 
 
 def test_an_invalid_body_costs_no_tokens(gateway: Gateway) -> None:
     gateway.quota.charge("acme", 100)
-    bodies = [body_of("a", max_tokens=value) for value in (-5, 0, 4097, 2**40, 1.5, "many", None)]
+    bodies = [body_of("a", max_tokens=value) for value in (-5, 0, 4097, 2**40, 1.5, "many")]
     bodies += [body_of("a", messages=value) for value in ([], [None], "a", [{"role": "a long text", "content": "a"}])]
     bodies += [body_of("a", max_completion_tokens=4097), body_of("a", stream=False), body_of(1)]
     for body in [*bodies, {}, [], b"", b"{"]:
@@ -60,12 +80,6 @@ def test_an_invalid_body_costs_no_tokens(gateway: Gateway) -> None:
 def test_an_empty_prompt_cannot_pass_an_exhausted_quota(gateway: Gateway) -> None:
     gateway.quota.charge("acme", 10_000)
     assert gateway.ask(body_of("", max_tokens=1)).status == 429
-
-
-def test_an_estimate_of_0_can_pass_an_exhausted_quota(own_redis: redis_server.Server, tmp_path: Path) -> None:
-    with running(own_redis, tmp_path, SECTION.block("python").replace("ge=1", "ge=0")) as gateway:
-        gateway.quota.charge("acme", 10_000)
-        assert gateway.ask(body_of("", max_tokens=0)).status == 200
 
 
 @pytest.mark.parametrize("handler", ["", CATCH_ALL], ids=["plain", "with a handler for Exception"])
@@ -120,25 +134,33 @@ def test_a_denial_costs_no_tokens_and_calls_no_model(gateway: Gateway) -> None:
         assert gateway.ask(body_of("open word"), "globex").status == 200
     assert gateway.settled() == 4
 
-    gateway.quota.charge("acme", 4896)
+
+@pytest.mark.parametrize(
+    ("minute", "month", "code"), [(4900, 0, "rate_limit_exceeded"), (0, 9900, "insufficient_quota")]
+)
+def test_a_denial_by_one_token_limit_costs_nothing_in_the_other(
+    gateway: Gateway, minute: int, month: int, code: str
+) -> None:
+    (gateway.rate if minute else gateway.quota).charge("acme", minute or month)
     denial = gateway.ask(body_of("open word", max_tokens=99))
-    assert (denial.status, json.loads(denial.body)["error"]["code"]) == (429, "rate_limit_exceeded")
-    assert gateway.settled() == 4900
+    assert (denial.status, json.loads(denial.body)["error"]["code"]) == (429, code)
+    assert (gateway.settled(), gateway.used_this_minute()) == (month, minute)
     assert gateway.ask(body_of("open word", max_tokens=98)).status == 200
-    assert gateway.settled() == 4903
+    assert (gateway.settled(), gateway.used_this_minute()) == (month + 3, minute + 3)
 
 
 def test_the_plan_and_the_rate_apply_to_each_customer(gateway: Gateway) -> None:
-    gateway.quota.charge("globex", 10_000)
-    statuses = [gateway.ask(body_of("open word"), "globex").status for _ in range(21)]
+    for limiter, cost in ((gateway.calls, 20), (gateway.rate, 5000), (gateway.quota, 10_000)):
+        limiter.charge("globex", cost)
+    statuses = [gateway.ask(body_of("open word")).status for _ in range(21)]
     assert statuses == [200] * 20 + [429]
-    assert gateway.ask(body_of("open word")).status == 200
+    assert gateway.ask(body_of("open word"), "globex").status == 200
 
 
 def test_a_reply_beyond_its_estimate_is_charged_above_the_limit(gateway: Gateway) -> None:
-    gateway.quota.charge("acme", 4995)
+    gateway.quota.charge("acme", 9995)
     assert gateway.ask(body_of("open word word word", max_tokens=1)).status == 200
-    assert gateway.settled() == 5002
+    assert gateway.settled() == 10_002
 
 
 def test_a_killed_process_leaves_the_estimate(gateway: Gateway) -> None:
@@ -171,7 +193,7 @@ def test_the_count_is_exact_after_a_restart_of_a_persistent_redis(tmp_path: Path
 
 
 def test_a_quota_that_fails_closed_denies_during_an_outage(own_redis: redis_server.Server, tmp_path: Path) -> None:
-    code = SECTION.block("python").replace('"tokens", store', f'"tokens", {SECTION.inline("on_store_error")}, store')
+    code = SECTION.block("python").replace('-quota", ', f'-quota", {SECTION.inline("on_store_error")}, ')
     with running(own_redis, tmp_path, code + MODEL) as gateway:
         own_redis.kill()
         denial = gateway.ask(body_of("open word"))

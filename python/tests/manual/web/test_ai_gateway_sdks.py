@@ -3,6 +3,7 @@
 import json
 import shutil
 import subprocess
+import textwrap
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -13,7 +14,8 @@ from unittest import mock
 import manual
 import pytest
 import redis_server
-from ai_gateway import MODEL, SECTION, Gateway, body_of, running
+from ai_gateway import COMPLETIONS, MODEL, SECTION, Gateway, body_of, running
+from serving import Server, serve
 
 pytestmark = pytest.mark.slow
 
@@ -55,7 +57,9 @@ def chat_in_python(gateway: Gateway, body: dict[str, Any], on_wait: Callable[[],
             chunks = client.chat.completions.create(**body)
         except openai.RateLimitError as error:
             return outcome | {"code": error.code, "message": error.message}
-        return outcome | {"reply": "".join(chunk.choices[0].delta.content or "" for chunk in chunks)}
+        choices = [chunk.choices[0] for chunk in chunks]
+        reply = "".join(choice.delta.content or "" for choice in choices)
+        return outcome | {"reply": reply, "finishReason": choices[-1].finish_reason}
 
 
 def chat_in_javascript(gateway: Gateway, body: dict[str, Any], on_wait: Callable[[], object]) -> Outcome:
@@ -91,14 +95,76 @@ def test_a_reply_is_streamed_and_settled(chat: Chat, gateway: Gateway) -> None:
     # An SDK's earlier reply has more properties than the gateway reads.
     body["messages"].append({"role": "assistant", "content": "word", "refusal": None})
     outcome = chat(gateway, body, lambda: None)
-    assert (outcome["statuses"], outcome["reply"]) == ([200], "word word ")
+    assert (outcome["statuses"], outcome["reply"], outcome["finishReason"]) == ([200], "word word ", "length")
     assert gateway.settled() == 4 + 2
+
+
+# OpenAI's API, whose reply has 400 reasoning tokens that only the usage chunk reports.
+PROVIDER = """
+import json
+
+from fastapi import FastAPI, Request
+from fastapi.responses import StreamingResponse
+
+app = FastAPI()
+
+
+@app.post("/v1/chat/completions")
+async def complete(request: Request):
+    body = await request.json()
+    print("provider got", json.dumps(body), flush=True)
+    common = {"id": "chatcmpl-1", "object": "chat.completion.chunk", "created": 1, "model": body["model"]}
+    deltas = [({"role": "assistant", "content": ""}, None), ({"content": "word"}, None), ({}, "stop")]
+    chunks = [{"choices": [{"index": 0, "delta": delta, "finish_reason": reason}]} for delta, reason in deltas]
+    if body.get("stream_options", {}).get("include_usage"):
+        usage = {"prompt_tokens": 9, "completion_tokens": 401, "total_tokens": 410}
+        chunks.append({"choices": [], "usage": usage | {"completion_tokens_details": {"reasoning_tokens": 400}}})
+    events = [f"data: {json.dumps(common | {'usage': None} | chunk)}\\n\\n" for chunk in chunks]
+    return StreamingResponse(iter([*events, "data: [DONE]\\n\\n"]), media_type="text/event-stream")
+"""
+
+
+@pytest.fixture
+def provider(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Server]:
+    (tmp_path / "provider.py").write_text(PROVIDER)
+    with serve(["uvicorn", "--port", "PORT", "provider:app"], folder=tmp_path) as server:
+        monkeypatch.setenv("OPENAI_BASE_URL", f"http://127.0.0.1:{server.port}/v1")
+        monkeypatch.setenv("OPENAI_API_KEY", "none")
+        monkeypatch.setenv("no_proxy", "127.0.0.1")
+        yield server
+
+
+def test_the_gateway_bills_what_a_provider_reports_through_the_sdk(
+    own_redis: redis_server.Server, tmp_path: Path, provider: Server
+) -> None:
+    import openai
+
+    source = COMPLETIONS.read_text()
+    real_model = textwrap.dedent(source.split('"""')[1].partition("with:\n")[2])
+    with (
+        running(own_redis, tmp_path, SECTION.block("python"), source + real_model) as gateway,
+        openai.OpenAI(**client_options(gateway)) as client,
+    ):
+        messages: list[Any] = [{"role": "user", "content": "say a word"}]
+        with client.chat.completions.stream(model="any", messages=messages, temperature=0) as stream:
+            first = stream.get_final_completion()
+        assert (first.choices[0].finish_reason, first.usage) == ("stop", None)
+        assert (gateway.settled(), gateway.used_this_minute()) == (410, 410)
+        passed_on = json.loads(provider.written().partition("provider got")[2].splitlines()[0])
+        options = {"max_completion_tokens": 500, "stream_options": {"include_usage": True}}
+        assert passed_on == body_of("say a word", temperature=0, **options)
+
+        # The SDK's own message has more properties than the gateway passes on.
+        messages += [first.choices[0].message, first.choices[0].message.model_dump()]
+        *_, last = client.chat.completions.create(**body_of("", messages=messages, **options))
+        assert last.usage.total_tokens == 410
+        assert gateway.settled() == 2 * 410
 
 
 @pytest.mark.parametrize(
     ("charged", "prompt", "code", "words"),
     [
-        pytest.param(10_000, "a", "insufficient_quota", "this month", id="the month and the minute are used up"),
+        pytest.param(10_000, "a", "insufficient_quota", "your quota", id="the month is used up"),
         pytest.param(1, "a " * 4501, "request_too_large", "too large", id="the estimate exceeds a whole minute"),
     ],
 )
@@ -112,15 +178,11 @@ def test_a_lasting_denial_fails_after_one_request(
     assert gateway.settled() == charged
 
 
-def test_the_rest_of_a_month_serves_only_a_smaller_request(
-    chat: Chat, own_redis: redis_server.Server, tmp_path: Path
-) -> None:
-    code = SECTION.block("python").replace('"acme", "sliding 5000/', '"acme", "sliding 50000/')
-    with running(own_redis, tmp_path, code) as gateway:
-        gateway.quota.charge("acme", 9998)
-        outcome = chat(gateway, body_of("a"), lambda: None)
-        assert (outcome["statuses"], outcome["code"]) == ([429], "insufficient_quota")
-        assert chat(gateway, body_of("a", max_tokens=1), lambda: None)["reply"] == "word "
+def test_the_rest_of_a_month_serves_only_a_smaller_request(chat: Chat, gateway: Gateway) -> None:
+    gateway.quota.charge("acme", 9998)
+    outcome = chat(gateway, body_of("a"), lambda: None)
+    assert (outcome["statuses"], outcome["code"]) == ([429], "insufficient_quota")
+    assert chat(gateway, body_of("a", max_tokens=1), lambda: None)["reply"] == "word "
 
 
 @pytest.mark.parametrize("limit", ["tokens", "requests", "streams"])
@@ -131,7 +193,7 @@ def test_a_short_denial_is_retried_after_retry_after(chat: Chat, gateway: Gatewa
             held.enter_context(gateway.paused("open pause"))
             held.enter_context(gateway.paused("open pause"))
         else:
-            limiter = gateway.quota if limit == "tokens" else gateway.calls
+            limiter = gateway.rate if limit == "tokens" else gateway.calls
             limiter.charge("acme", 5000)
             held.callback(gateway.server.ask, "/reset", "POST")
         outcome = chat(gateway, body_of("open word"), held.close)
