@@ -3,6 +3,7 @@
 import subprocess
 from dataclasses import dataclass
 
+from guides import changed
 from hosts import Host
 from projects import HERE, PATIENCE_S, Project
 
@@ -13,14 +14,22 @@ SLOTS = 2 * WORKERS
 @dataclass(frozen=True)
 class Queue:
     name: str
+    recipe: str
     program: str
     producer: str
     worker: str
 
 
-BULLMQ = Queue("BullMQ", "observed-bullmq.mjs", "node observed-bullmq.mjs", "node observed-bullmq.mjs worker")
+BULLMQ = Queue(
+    "BullMQ",
+    "bullmq-webhooks.ts",
+    "observed-bullmq.mjs",
+    "node observed-bullmq.mjs",
+    "node observed-bullmq.mjs worker",
+)
 CELERY = Queue(
     "Celery",
+    "celery_webhooks.py",
     "observed_celery.py",
     "python observed_celery.py",
     "celery --app observed_celery worker --concurrency 2 --without-gossip --without-mingle",
@@ -39,6 +48,14 @@ class Deployment:
         project.copy(HERE / queue.program)
         self.producer = project.start(queue.producer)
 
+    def deploy(self, replacements: dict[str, str]) -> "subprocess.Popen[str]":
+        """Edits the recipe, and starts a new producer. Returns the old one, which keeps running, as the workers do."""
+        self.until(lambda: "producer" in self.project.lines("ready"))  # It has read the old recipe.
+        recipe = (self.project.directory / self.queue.recipe).read_text("utf-8")
+        self.project.write(self.queue.recipe, changed(recipe, replacements))
+        old, self.producer = self.producer, self.project.start(self.queue.producer)
+        return old
+
     def start_workers(self, count: int = WORKERS) -> None:
         expected = self.project.lines("ready").count("worker") + count
         self.workers = [self.project.start(self.queue.worker) for _ in range(count)]
@@ -50,13 +67,18 @@ class Deployment:
         for worker in self.workers:
             worker.wait(PATIENCE_S)
 
+    def run(self, *commands: str, producer: "subprocess.Popen[str] | None" = None) -> None:
+        """Returns when a producer, by default the newest, has run the commands."""
+        expected = len(self.project.lines("done")) + len(commands)
+        stdin = (producer or self.producer).stdin
+        assert stdin is not None
+        stdin.writelines(f"{command}\n" for command in commands)
+        stdin.flush()
+        self.until(lambda: len(self.project.lines("done")) == expected)
+
     def enqueue(self, host: Host, count: int) -> None:
         """Returns when the queue has the jobs. Their bodies are the numbers from 0."""
-        expected = len(self.project.lines("enqueued")) + count
-        assert self.producer.stdin is not None
-        self.producer.stdin.writelines(f"{host.url} {number}\n" for number in range(count))
-        self.producer.stdin.flush()
-        self.until(lambda: len(self.project.lines("enqueued")) == expected)
+        self.run(*(f"enqueue {host.url} {number}" for number in range(count)))
 
     def until_delivered(self, host: Host, count: int) -> None:
         self.until(lambda: len(host.delivered()) >= count)

@@ -1,8 +1,9 @@
-// The BullMQ recipe, with a record of its events. It is a worker, or enqueues each line `URL BODY` of its input.
+// The BullMQ recipe, with a record of its events. It is a worker, or runs each line of its input.
+// A line is `enqueue URL BODY`, `empty`, or `forget URL`.
 import { appendFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Queue, Worker } from "bullmq";
-import { deliver, enqueue } from "./bullmq-webhooks.ts";
+import { deliver, enqueue, forgetTurns } from "./bullmq-webhooks.ts";
 
 const connection = { url: process.env.BROKER_URL };
 const record = (file, line) => appendFileSync(file, `${line}\n`);
@@ -21,8 +22,14 @@ if (process.argv[2] === "worker") {
   const queue = new Queue("webhooks", { connection }).on("error", console.error);
   await queue.waitUntilReady();
   record("ready", "producer");
+  const commands = {
+    enqueue: (url, body) => enqueue(queue, url, body),
+    empty: () => queue.drain(true),
+    forget: forgetTurns,
+  };
   for await (const line of createInterface(process.stdin)) {
-    await enqueue(queue, ...line.split(" "));
-    record("enqueued", line);
+    const [command, ...words] = line.split(" ");
+    await commands[command](...words);
+    record("done", line);
   }
 }

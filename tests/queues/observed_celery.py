@@ -1,10 +1,13 @@
-"""The Celery recipe, with a record of its events. As a program, it enqueues each line `URL BODY` of its input."""
+"""The Celery recipe, with a record of its events. As a program, it runs each line of its input.
+
+A line is `enqueue URL BODY`, `empty`, or `forget URL`.
+"""
 
 import os
 import sys
 
 from celery import signals
-from celery_webhooks import app, enqueue
+from celery_webhooks import app, enqueue, forget_turns
 
 
 def record(file_name: str, line: str) -> None:
@@ -26,6 +29,8 @@ def record_worker(**_: object) -> None:
 if __name__ == "__main__":
     app.connection().connect()
     record("ready", "producer")
+    commands = {"enqueue": enqueue, "empty": app.control.purge, "forget": forget_turns}
     for line in sys.stdin:
-        enqueue(*line.split())
-        record("enqueued", line.strip())
+        command, *arguments = line.split()
+        commands[command](*arguments)
+        record("done", line.strip())

@@ -49,7 +49,7 @@ def test_the_receiver_prints_every_webhook(on_both_queues):
 def test_strict_typescript_accepts_the_page_and_the_examples():
     with new_project() as project:
         save_files(project)
-        flags = """--noEmit --strict --exactOptionalPropertyTypes --skipLibCheck --module nodenext --target es2024
+        flags = """--noEmit --strict --exactOptionalPropertyTypes --skipLibCheck --module nodenext --target esnext
             --types node --allowImportingTsExtensions --erasableSyntaxOnly --verbatimModuleSyntax --ignoreConfig"""
         compiler = ROOT / "node/test/node_modules/typescript/bin/tsc"
         files = ["receiver.ts", "send.ts", "worker.ts"]

@@ -69,21 +69,69 @@ def test_jobs_keep_the_limit_after_the_workers_were_down(on_both_queues):
     on_both_queues(scenario)
 
 
-def test_retry_after_pauses_only_that_host(on_both_queues):
+def test_old_and_new_workers_share_the_limit_while_a_deploy_lowers_the_rate(on_both_queues):
     def scenario(queue: Queue, project: Project) -> None:
-        jobs = 30
+        jobs_each = 40
+        run = Deployment(queue, project)
+        run.start_workers(count=1)
+        old_producer = run.deploy({"PER_SECOND = 20": "PER_SECOND = 18"})
+        run.start_workers(count=1)
+        run.until(lambda: project.lines("ready").count("producer") == 2)
+        began_s = time.time()
+        run.run(*(f"enqueue {run.busy.url} old-{number}" for number in range(jobs_each)), producer=old_producer)
+        run.enqueue(run.busy, jobs_each)
+        run.until_delivered(run.busy, 2 * jobs_each)
+
+        report(run, 2 * jobs_each)
+        assert run.busy.peak() <= MAX_PEAK
+        # The new producer's turns follow those of the old one.
+        first_turns_s = dict(reversed(run.starts()))
+        assert first_turns_s[str(jobs_each - 1)] > began_s + (2 * jobs_each - BURST - 1) / PER_SECOND
+
+    on_both_queues(scenario)
+
+
+def test_a_host_has_its_own_rate_and_forgets_its_turns_after_the_queue_is_emptied(on_both_queues):
+    def scenario(queue: Queue, project: Project) -> None:
+        run = Deployment(queue, project)
+        old_producer = run.deploy({"slow.example.com": f"127.0.0.1:{run.busy.server_port}"})
+        old_producer.kill()
+        run.enqueue(run.busy, 300)  # A minute of turns, at this host's 5 a second
+        run.start_workers(count=1)
+        run.until_delivered(run.busy, 12)
+        run.stop_workers()
+        # The jobs that were overdue when the worker started show that `calls` has this rate too.
+        assert run.busy.peak() <= BURST + 5 + 2 + 1
+
+        run.run("empty", f"forget {run.busy.url}", f"enqueue {run.busy.url} new")
+        enqueued_s = time.time()
+        earlier_starts = len(run.starts())
+        run.start_workers(count=1)
+        run.until(lambda: "new" in run.busy.delivered())
+
+        assert {body for body, _ in run.starts()[earlier_starts:]} == {"new"}
+        # Without debt, a turn is at most one interval away.
+        assert run.starts()[earlier_starts][1] < enqueued_s + 1 / 5
+
+    on_both_queues(scenario)
+
+
+def test_retry_after_pauses_all_tenants_of_that_host_and_no_other_host(on_both_queues):
+    def scenario(queue: Queue, project: Project) -> None:
+        jobs, tenants = 30, SLOTS + 1
         run = Deployment(queue, project)
         run.start_workers()
         run.busy.pause_s = 8
         run.enqueue(run.busy, jobs)
         run.until(lambda: run.busy.answered(429))
         run.enqueue(run.quiet, 1)
-        run.until_delivered(run.busy, jobs)
+        run.run(*(f"enqueue {run.busy.url}tenant-{number} tenant-{number}" for number in range(tenants)))
+        run.until_delivered(run.busy, jobs + tenants)
         run.until_delivered(run.quiet, 1)
 
-        # A slot that gets a 429 stores the pause before it takes another job.
+        # A slot that gets a 429 stores the pause before it takes another job, also one of another tenant.
         assert len(run.busy.answered(429)) <= SLOTS
-        assert delivered_after(run.busy, run.quiet) == jobs
+        assert delivered_after(run.busy, run.quiet) == jobs + tenants
         assert run.busy.peak() <= MAX_PEAK
         # Jobs that booked turns within the pause would start 20 times a second, which makes more than 6 each.
         assert report(run, jobs) < 5
