@@ -17,7 +17,8 @@ import (
 //
 // Only the first Settle, [Limit.Refund] or [Limit.Reset] of a request decides what it pays, and it overrides RefundIf.
 // If RefundIf has already refunded the request, Settle charges the whole cost. If the request has passed this limit
-// twice, each pass gets the cost. Nothing happens if the request was skipped, has no key, or has not passed this limit.
+// twice, each pass gets the cost. Nothing happens if the request was skipped, has no key, has not passed this limit,
+// or was denied by an inner one.
 //
 // Give the limit a Cost of at least 1. A request that costs 0 passes a used-up limit, until this process has settled
 // such a request at a higher cost.

@@ -82,7 +82,7 @@ impl Attached {
 
     /// Adds this entry to the extensions of a request that goes on to the inner service.
     pub(crate) fn pass_on(self: &Arc<Self>, extensions: &mut Extensions) {
-        if self.decision.is_some() {
+        if self.key.is_some() {
             for outer in self.outer_limits() {
                 outer.batch.note_allowed_by(&self.settings);
             }

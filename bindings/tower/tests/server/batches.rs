@@ -7,6 +7,7 @@ use axum::response::IntoResponse;
 use http::request::Parts;
 use http::{Request, StatusCode};
 use ratelimit_tower::{Limited, RateLimitLayer};
+use std::sync::atomic::{AtomicU32, Ordering};
 use tower_service::Service;
 
 fn layer(limit: &Limited) -> RateLimitLayer {
@@ -43,6 +44,16 @@ async fn a_batch_pays_for_the_items_that_have_run() {
         assert_eq!([&site, &items].map(|limit| limit.limiter().remaining("127.0.0.1")), [7, 0]);
         assert_eq!(denial.field("ratelimit"), [item("site", 7, 3600), item("item", 0, 3600)].join(", "));
     }
+}
+
+#[tokio::test]
+async fn a_batch_pays_for_an_item_that_cost_zero() {
+    let site = limited("9/hour", "site");
+    let next_cost = AtomicU32::new(0);
+    let items = layer(&limited("0/hour", "item")).cost_or_free(move |_| next_cost.fetch_add(1, Ordering::Relaxed));
+    let app = batch(vec![route(items, StatusCode::OK); 2]);
+    assert_eq!(get(serve(app.layer(layer(&site))).await, "/").await.status, 429);
+    assert_eq!(site.limiter().remaining("127.0.0.1"), 8);
 }
 
 #[tokio::test]

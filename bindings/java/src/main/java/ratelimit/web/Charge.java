@@ -28,8 +28,9 @@ final class Charge {
     }
 
     final RateLimitFilter filter;
-    // These two are null if the limit did not check the request.
-    final Limiter view;
+    /** Null if the limit did not check the request. After a cost of 0, null until a handler asks for a settlement. */
+    volatile Limiter view;
+    /** Null if the limit did not check the request. */
     final Key key;
     /** Null if the limit did not check the request, or the request costs 0. */
     final Decision decision;

@@ -131,7 +131,7 @@ final class Exchange {
     }
 
     private synchronized boolean hasAllowed(RateLimitFilter filter) {
-        return charges.stream().anyMatch(charge -> charge.filter == filter && charge.isAllowed());
+        return charges.stream().anyMatch(charge -> charge.filter == filter && (charge.isAllowed() || charge.isFree()));
     }
 
     /**

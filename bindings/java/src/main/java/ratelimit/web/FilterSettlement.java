@@ -1,5 +1,6 @@
 package ratelimit.web;
 
+import java.util.Objects;
 import ratelimit.Decision;
 import ratelimit.Limiter;
 
@@ -35,7 +36,7 @@ final class FilterSettlement implements Settlement {
             filter.estimatesZero = true;
         }
         try {
-            charge.view.settleOrCharge(charge.key, estimate, cost);
+            limiterOf(charge).settleOrCharge(charge.key, estimate, cost);
         } catch (RuntimeException error) {
             filter.warn("refund_failed: the request was not settled: " + error);
         }
@@ -57,11 +58,16 @@ final class FilterSettlement implements Settlement {
             // A later refund would release the permits of newer requests.
             exchange.markCorrected(charge);
             try {
-                charge.view.reset(charge.key);
+                limiterOf(charge).reset(charge.key);
             } catch (RuntimeException error) {
                 filter.warn("reset_failed: the request's key was not reset: " + error);
             }
         }
+    }
+
+    /** A pass at a cost of 0 has no view if it came after this object was created. */
+    private Limiter limiterOf(Charge charge) {
+        return Objects.requireNonNullElse(charge.view, filter.limiter);
     }
 
     /** Throws what a limiter's settle would throw for this cost, also if there is nothing to settle. */

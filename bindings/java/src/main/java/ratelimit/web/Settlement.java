@@ -7,8 +7,9 @@ package ratelimit.web;
  * {@code settle} or {@code refund} of a request has an effect, and it overrides {@link FilterBuilder#refundIf}. The
  * headers show the decision before the correction.
  *
- * <p>The methods do nothing if the filter did not check the request, as when it was skipped or had no key. They block
- * until the store replies, and do not throw if it has failed or the limiter is closed.
+ * <p>The methods do nothing if the filter did not check the request, as when it was skipped or had no key. After an
+ * inner filter's denial, {@code settle} and {@code refund} do nothing either. All three block until the store replies,
+ * and do not throw if it has failed or the limiter is closed.
  */
 public interface Settlement {
     /**

@@ -167,6 +167,40 @@ class SettlementTest extends WithTomcat {
     }
 
     @Test
+    void aFreeRequestPassesAndIsSettledEvenIfItsViewFails() throws Exception {
+        RateLimitFilter filter = estimating(tokens, 0)
+                .view(request -> {
+                    throw new IllegalStateException("a guest has no plan");
+                })
+                .build();
+        serve(filter, handler(request -> filter.settlement(request).settle(30)));
+        expect(List.of(200), "GET", "/inner");
+        assertEquals(30, used(tokens));
+    }
+
+    @Test
+    void aBatchPaysForAnItemThatCostZero() throws Exception {
+        RateLimitFilter items = estimating(limiter("5/day"), 0).build();
+        Filter batch = (request, response, chain) -> {
+            for (int i = 0; i < 2; i++) {
+                items.doFilter(request, response, (item, itsResponse) -> items.settlement(item).settle(5));
+            }
+        };
+        serve(estimating(tokens, 1).build(), batch);
+        expect(List.of(429), "GET", "/inner");
+        assertEquals(1, used(tokens));
+    }
+
+    @Test
+    void aFreeRequestIsSettledInItsView() throws Exception {
+        Limiter other = limiter("sliding 100/day");
+        RateLimitFilter filter = estimating(tokens, 0).view(request -> other).build();
+        serve(filter, handler(request -> filter.settlement(request).settle(30)));
+        expect(List.of(200), "GET", "/inner");
+        assertEquals(List.of(0L, 30L), List.of(used(tokens), used(other)));
+    }
+
+    @Test
     void aFreeRequestThatUsesUpTheLimitIsNotDeniedInItsOwnDispatch() throws Exception {
         RateLimitFilter filter = estimating(tokens, 0).build();
         serve(nested(filter, handler(request -> filter.settlement(request).settle(50))));
