@@ -1,4 +1,6 @@
 //! Reports the decisions of limiters to `prometheus-client`, under the names in docs/guides/production.md.
+//!
+//! If you depend only on the middleware, import `Handle` from `ratelimit_tower`.
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};

@@ -6,6 +6,7 @@ import static ratelimit.HeldRedis.result;
 
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
+import jakarta.servlet.FilterRegistration;
 import jakarta.servlet.ServletContext;
 import jakarta.servlet.ServletRequest;
 import jakarta.servlet.http.HttpServlet;
@@ -66,7 +67,9 @@ class SettlementTest extends WithTomcat {
                 .key(byIp)
                 .cost(request -> 1000)
                 .build();
-        context.addFilter("rows", rows).addMappingForUrlPatterns(null, false, "/query/*");
+        FilterRegistration.Dynamic queries = context.addFilter("rows", rows);
+        queries.setAsyncSupported(true);
+        queries.addMappingForUrlPatterns(null, false, "/query/*");
         context.addServlet("query", new HttpServlet() {
             @Override
             protected void doPost(HttpServletRequest request, HttpServletResponse response) {
