@@ -2,9 +2,10 @@
 
 use crate::world;
 use axum::Router;
+use axum::extract::State;
 use axum::routing::post;
 use http::request::Builder;
-use http::{Request, StatusCode};
+use http::{Extensions, Request, StatusCode};
 use ratelimit_tower::{ClientOptions, KeyFrom, OpenError, Options, RateLimitLayer, TrustedProxies};
 use std::net::SocketAddr;
 use tower_service::Service;
@@ -57,4 +58,17 @@ async fn a_user_is_limited_on_each_path() {
     for (user, path, expected) in [("ada", "/a", 200), ("ada", "/a", 429), ("ada", "/b", 200), ("bob", "/a", 200)] {
         assert_eq!(status(&app, Request::get(path).extension(User(user.to_owned())), "").await, expected);
     }
+}
+
+#[tokio::test]
+async fn a_handler_settles_the_true_cost() {
+    async fn query(State(rows): State<RateLimitLayer>, extensions: Extensions) {
+        rows.settlement(&extensions).settle(3_000).await; // The number of rows read
+    }
+
+    let limited = world::limited("sliding 10000/hour", "rows");
+    let rows = RateLimitLayer::new(limited.clone(), world::by_ip()).cost(1_000).expect("it is in range");
+    let app = Router::new().route("/query", post(query)).layer(rows.clone()).with_state(rows);
+    assert_eq!(status(&app, Request::post("/query"), "").await, 200);
+    assert_eq!(limited.limiter().remaining("203.0.113.9"), 7_000);
 }
