@@ -22,7 +22,7 @@ from zoneinfo import ZoneInfo
 import ratelimit
 from ratelimit.web import RateLimit
 
-REDIS = os.environ["REDIS_URL"]
+REDIS = os.environ.get("REDIS_URL", "redis://localhost:6379")
 
 
 def billing_midnight(month: datetime, billing_day: int) -> datetime:

@@ -9,6 +9,7 @@ import { rateLimit } from "ratelimit-rs/express";
 
 type Customer = { id: string; perMonth: number; billingDay: number; timeZone: string };
 
+// Leave this out if your program already declares `user`.
 declare global {
   namespace Express {
     interface Request {

@@ -13,8 +13,9 @@ Copy this file beside the guide's program, and add `import corrections`. Then:
 A correction changes the customer's limit for one month, also in the usage endpoint. It leaves the counter and the
 invoice alone, so it is safe to repeat.
 
-Months are calendar months in UTC, as in "1000/month". For a quota with a billing day, `this_month` must return the
-customer's billing period instead.
+Months are calendar months in UTC, as in "1000/month". With billing_day.py, `this_month` must take the customer and
+return their billing period, and `reconcile` must get their view from `quota_of`. The guide's `quota` is unused there,
+so reconciling with it would subtract their usage twice.
 """
 
 import sqlite3

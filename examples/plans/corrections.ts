@@ -8,10 +8,14 @@
 // 3. Directly after authentication, add `app.use(corrections.middleware)`.
 // 4. To grant 5,000 extra calls, have a script call `corrections.credit("acme", 5000, "ticket 7")`.
 // 5. Await `corrections.reconcile(quota, "acme")` for each customer, hourly and after an outage.
+//
+// With billing_day.ts, `thisMonth` must take the customer and return their billing period, and `reconcile` must get
+// their view from `quotaOf`. The guide's `quota` is unused there, so reconciling with it would subtract usage twice.
 import { DatabaseSync } from "node:sqlite";
 import type { NextFunction, Request, Response } from "express";
 import type { SharedLimiter } from "ratelimit-rs";
 
+// Leave this out if your program already declares `user`.
 declare global {
   namespace Express {
     interface Request {
@@ -38,7 +42,7 @@ const RECORDED = database.prepare("SELECT total(permits) AS total FROM ledger WH
 const CORRECT = database.prepare("INSERT OR REPLACE INTO corrections VALUES (?, ?, ?, ?)");
 const CORRECTED = database.prepare("SELECT total(permits) AS total FROM corrections WHERE customer = ? AND month = ?");
 
-/** Returns the calendar month in UTC. For a quota with a billing day, return the customer's billing period instead. */
+/** Returns the calendar month in UTC. */
 export const thisMonth = (): string => new Date().toISOString().slice(0, 7);
 
 /** Adds billable work to the ledger. */
