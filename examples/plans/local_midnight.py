@@ -13,9 +13,11 @@ from zoneinfo import ZoneInfo
 
 import ratelimit
 
+REDIS = os.environ.get("REDIS_URL", "redis://localhost:6379")
+
 # The window only has to keep a date's count until that date is over, and the day on which the clocks go back has 25
 # hours. "by hour" keeps the stored log small.
-exports = ratelimit.shared("sliding 10/25h by hour", name="exports", store=os.environ.get("REDIS_URL", "redis://localhost:6379"))
+exports = ratelimit.shared("sliding 10/25h by hour", name="exports", store=REDIS)
 
 
 def check_export(customer: str, time_zone: str) -> ratelimit.Decision:

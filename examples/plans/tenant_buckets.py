@@ -15,6 +15,8 @@ import os
 import ratelimit
 from ratelimit.web import RateLimit
 
+REDIS = os.environ.get("REDIS_URL", "redis://localhost:6379")
+
 # One bucket at the rate of the slowest plan, and no other policy, because `save_setting` would reset that too.
 #
 # The rate is written per hour, because a view must refill a whole number of permits in the limiter's period, which is
@@ -24,7 +26,7 @@ from ratelimit.web import RateLimit
 #
 # A longer period lowers the largest burst, debt included: it is 1.25 billion with an hour, and 1.7 million with 30
 # days. If you need more, count in thousands, or choose a shorter period. The smallest burst is 0.
-throttle = ratelimit.shared("bucket 10 + 3600/hour", name="throttle", store=os.environ["REDIS_URL"])
+throttle = ratelimit.shared("bucket 10 + 3600/hour", name="throttle", store=REDIS)
 
 FREE = (10, 60)  # The burst, and the calls per minute.
 settings: dict[str, tuple[int, int]] = {}  # Stands in for your database.
