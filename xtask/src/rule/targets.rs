@@ -37,7 +37,8 @@ mod tests {
     fn a_target_that_is_not_there_is_found_in_code_and_in_blocks() {
         let makefile = ("Makefile", "test: tools ## Run\n\tcargo test\n");
         let rules = ("python/rules.mk", "test-web: wheel ## Run\n\tpytest\n");
-        let page = ("a.md", "Run `make -C x test-web` or `make tset`.\n\n```console\n$ make demo LOG=x\n$ make test\n```\n");
+        let page =
+            ("a.md", "Run `make -C x test-web` or `make tset`.\n\n```console\n$ make demo LOG=x\n$ make test\n```\n");
         let says: Vec<String> = check(&Tree::of(&[makefile, rules, page])).iter().map(ToString::to_string).collect();
         assert_eq!(says, ["a.md:3: make has no target `demo`", "a.md:1: make has no target `tset`"]);
     }
