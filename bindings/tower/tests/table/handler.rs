@@ -78,7 +78,7 @@ fn make_call(call: &str, settlements: &[Settlement]) -> Option<Correction> {
         ["settle", index, cost] => return Some(limit(index).settle(cost.parse().expect("it is a cost"))),
         ["refund", index] => return Some(limit(index).refund()),
         ["reset", index] => return Some(limit(index).reset()),
-        ["wait", ms] => _ = CLOCK.advance(ms.parse().expect("it is a time")).expect("it is in range"),
+        ["wait", ms] => CLOCK.advance(ms.parse().expect("it is a time")).expect("it is in range"),
         // A denial is a value in Rust, and no layer would recognize one that a handler raised.
         ["guard"] => panic!("denied"),
         ["guard", "caught"] => {}
