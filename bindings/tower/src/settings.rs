@@ -3,6 +3,7 @@
 #[cfg(feature = "shared")]
 use crate::concurrency::ConcurrencyLimited;
 use crate::dry_run::DryRun;
+use crate::flag::Flag;
 use crate::grpc;
 use crate::key::{KeyFrom, RequestKey};
 use crate::limited::Limited;
@@ -19,7 +20,6 @@ use ratelimit_core::http::{OnMissingKey, Outcome, Statuses, Terms, missing_heade
 use std::num::NonZeroU32;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 const MISSING_KEY: &str = "missing_key: a request for which the key function returns None is not limited; set \
     on_missing_key to Deny if such requests must not pass, or to Allow if they may";
@@ -40,7 +40,7 @@ pub(crate) struct Settings {
     limit: Limit,
     pub(crate) key: KeyFrom,
     pub(crate) cost: CostSource,
-    /// Raised when a handler settles an estimate of 0 at more. A request that costs 0 then needs a permit left.
+    /// Raised when a handler settles a free request at a cost above 0. A free request then needs a permit left.
     pub(crate) estimates_zero: Flag,
     pub(crate) skip: Option<Arc<Skip>>,
     pub(crate) dry_run: bool,
@@ -59,26 +59,6 @@ pub(crate) struct Settings {
     warned_of_view: Warned,
     /// Whether any callback must run before a request is checked.
     pub(crate) has_callbacks: bool,
-}
-
-/// Something that a layer learns from its requests. A clone, which has other options, starts anew.
-#[derive(Default)]
-pub(crate) struct Flag(AtomicBool);
-
-impl Clone for Flag {
-    fn clone(&self) -> Flag {
-        Flag::default()
-    }
-}
-
-impl Flag {
-    pub(crate) fn is_raised(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn raise(&self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
 }
 
 #[derive(Clone)]

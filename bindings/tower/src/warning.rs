@@ -1,28 +1,22 @@
 //! Warnings, and where they go.
 
+use crate::flag::Flag;
 use log::LevelFilter;
 use std::io::{self, Write};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A warn-once flag. A clone starts unset.
-#[derive(Debug, Default)]
-pub(crate) struct Warned(AtomicBool);
-
-impl Clone for Warned {
-    fn clone(&self) -> Warned {
-        Warned::default()
-    }
-}
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Warned(Flag);
 
 impl Warned {
     pub(crate) fn is_due(&self) -> bool {
-        !self.0.load(Ordering::Relaxed)
+        !self.0.is_raised()
     }
 
     /// Logs a warning the first time only.
     #[cold]
     pub(crate) fn warn(&self, text: &str) {
-        if self.is_due() && !self.0.swap(true, Ordering::Relaxed) {
+        if self.0.raise() {
             warn(text);
         }
     }
